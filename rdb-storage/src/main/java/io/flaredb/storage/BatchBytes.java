@@ -1,6 +1,5 @@
 package io.flaredb.storage;
 
-import java.util.List;
 import java.util.Map;
 
 /**
@@ -36,35 +35,35 @@ final class BatchBytes {
     }
 
     /**
+     * @param places of the records that it is to have, in their order
      * @param ids RocksDB's numbers of the column families
      * @throws ArithmeticException if it is more than fits an array
      */
-    static byte[] of(List<RecordChange> changes, Map<ColumnFamily, Integer> ids) {
-        BatchBytes batch = new BatchBytes(size(changes, ids));
+    static byte[] of(PackedRecords records, int[] places, Map<ColumnFamily, Integer> ids) {
+        BatchBytes batch = new BatchBytes(size(records, places, ids));
         for (int i = 0; i < Integer.BYTES; i++) {
-            batch.bytes[COUNT_AT + i] = (byte) (changes.size() >>> i * Byte.SIZE);
+            batch.bytes[COUNT_AT + i] = (byte) (places.length >>> i * Byte.SIZE);
         }
-        for (RecordChange change : changes) {
-            batch.add(change, id(change, ids));
+        for (int place : places) {
+            batch.add(records, place, id(records.family(place), ids));
         }
         return batch.bytes;
     }
 
-    private static int size(List<RecordChange> changes, Map<ColumnFamily, Integer> ids) {
+    private static int size(PackedRecords records, int[] places, Map<ColumnFamily, Integer> ids) {
         long size = HEADER_BYTES;
-        for (RecordChange change : changes) {
-            int id = id(change, ids);
-            byte[] stored = change.stored();
-            size += 1 + (id == 0 ? 0 : varintSize(id)) + sizeWithLength(change.key().size());
-            size += stored == null ? 0 : sizeWithLength(stored.length);
+        for (int place : places) {
+            int id = id(records.family(place), ids);
+            size += 1 + (id == 0 ? 0 : varintSize(id)) + sizeWithLength(records.keySize(place));
+            size += records.isDeleted(place) ? 0 : sizeWithLength(records.valueSize(place));
         }
         return Math.toIntExact(size);
     }
 
-    private static int id(RecordChange change, Map<ColumnFamily, Integer> ids) {
-        Integer id = ids.get(change.family());
+    private static int id(ColumnFamily family, Map<ColumnFamily, Integer> ids) {
+        Integer id = ids.get(family);
         if (id == null) {
-            throw new IllegalArgumentException("no column family " + change.family().familyName());
+            throw new IllegalArgumentException("no column family " + family.familyName());
         }
         return id;
     }
@@ -78,25 +77,24 @@ final class BatchBytes {
         return (bits + VARINT_BITS - 1) / VARINT_BITS;
     }
 
-    private void add(RecordChange change, int id) {
-        byte[] stored = change.stored();
-        byte kind = stored == null ? DELETION : PUT;
+    private void add(PackedRecords records, int place, int id) {
+        byte kind = records.isDeleted(place) ? DELETION : PUT;
         if (id == 0) {
             bytes[end++] = kind;
         } else {
             bytes[end++] = (byte) (kind + IN_FAMILY);
             addVarint(id);
         }
-        addWithLength(change.key().unsafeArray());
-        if (stored != null) {
-            addWithLength(stored);
+        int keySize = records.keySize(place);
+        addVarint(keySize);
+        System.arraycopy(records.chunk(place), PackedRecords.keyAt(place), bytes, end, keySize);
+        end += keySize;
+        if (kind == PUT) {
+            int valueSize = records.valueSize(place);
+            addVarint(valueSize);
+            records.copyValue(place, bytes, end);
+            end += valueSize;
         }
-    }
-
-    private void addWithLength(byte[] added) {
-        addVarint(added.length);
-        System.arraycopy(added, 0, bytes, end, added.length);
-        end += added.length;
     }
 
     private void addVarint(int value) {

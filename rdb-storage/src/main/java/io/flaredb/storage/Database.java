@@ -41,7 +41,7 @@ final class Database implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Database.class);
 
     /** Of a write buffer: with a larger one fewer records are in RocksDB twice. */
-    private static final int PENDING_SHARE = 4;
+    private static final int PENDING_SHARE = 2;
 
     /** What has waited, up to twice as much, goes to RocksDB in one array. */
     private static final long MOST_PENDING_BYTES = 256 << 20;
@@ -331,10 +331,10 @@ final class Database implements AutoCloseable {
     }
 
     /** Until it returns, reads find these records pending and do not ask the cache. */
-    private void writeSettled(List<RecordChange> inOrder) throws RocksDBException {
+    private void writeSettled(SortedRecords inOrder) throws RocksDBException {
         Map<ColumnFamily, Integer> ids = new EnumMap<>(ColumnFamily.class);
         handles.forEach((family, handle) -> ids.put(family, handle.getID()));
-        try (WriteBatch batch = new WriteBatch(BatchBytes.of(inOrder, ids))) {
+        try (WriteBatch batch = new WriteBatch(inOrder.asBatch(ids))) {
             writeToMemory(batch);
         }
         cache.replace(inOrder);

@@ -4,83 +4,120 @@ import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.nio.ByteOrder;
 import java.util.Arrays;
-import java.util.Comparator;
 
 /**
- * Sorts records by key. A comparator would read two keys at each step, which are all over the
- * memory. Here each is read twice, and numbers are sorted: of each key the bytes behind what all
- * begin with, as far as they fit above the record's place. Records that have the same are sorted
- * among themselves, so no byte of a key is read much more often than that.
+ * Sorts {@link PackedRecords} by their names: by column family, then by key. A comparator would
+ * read two names at each step, which are all over the memory. Here each is read twice, and numbers
+ * are sorted: of each name the bytes behind what all begin with, as far as they fit above the
+ * record's number. Records that have the same are sorted among themselves, so no byte of a name is
+ * read much more often than that.
  */
 final class KeyOrder {
-    private static final Comparator<RecordChange> BY_KEY = Comparator.comparing(RecordChange::key);
     private static final VarHandle WORD =
             MethodHandles.byteArrayViewVarHandle(long[].class, ByteOrder.BIG_ENDIAN);
 
     /** So many are sorted as quickly by comparing them. */
     private static final int FEW = 16;
 
-    private KeyOrder() {}
+    private final PackedRecords records;
+    private final int[] places;
 
-    static void sort(RecordChange[] records) {
-        sort(records, 0, records.length);
+    private KeyOrder(PackedRecords records, int[] places) {
+        this.records = records;
+        this.places = places;
     }
 
-    private static void sort(RecordChange[] records, int from, int to) {
+    static void sort(PackedRecords records, int[] places) {
+        new KeyOrder(records, places).sort(0, places.length);
+    }
+
+    private void sort(int from, int to) {
         int count = to - from;
         if (count <= FEW) {
-            Arrays.sort(records, from, to, BY_KEY);
+            sortByComparing(from, to);
             return;
         }
-        long places = Long.highestOneBit(count) * 2 - 1; // a mask
-        int shared = sharedBytes(records, from, to);
+        long numbers = Long.highestOneBit(count) * 2 - 1; // a mask
+        int shared = sharedBytes(from, to);
         long[] order = new long[count];
         for (int i = 0; i < count; i++) {
             // The sort takes the numbers for signed ones.
-            long word = wordAt(records[from + i].key().unsafeArray(), shared) ^ Long.MIN_VALUE;
-            order[i] = word & ~places | i;
+            long word = wordAt(places[from + i], shared) ^ Long.MIN_VALUE;
+            order[i] = word & ~numbers | i;
         }
         Arrays.sort(order);
-        RecordChange[] unsorted = Arrays.copyOfRange(records, from, to);
+        int[] unsorted = Arrays.copyOfRange(places, from, to);
         int same = 0; // where those begin that have the same word as the current one
         for (int i = 0; i < count; i++) {
-            records[from + i] = unsorted[(int) (order[i] & places)];
-            if (((order[i] ^ order[same]) & ~places) != 0) {
-                sortSame(records, from + same, from + i, count);
+            places[from + i] = unsorted[(int) (order[i] & numbers)];
+            if (((order[i] ^ order[same]) & ~numbers) != 0) {
+                sortSame(from + same, from + i, count);
                 same = i;
             }
         }
-        sortSame(records, from + same, to, count);
+        sortSame(from + same, to, count);
     }
 
-    private static void sortSame(RecordChange[] records, int from, int to, int among) {
-        if (to - from < among) {
-            sort(records, from, to);
-        } else { // they differ only in how many zeros they end with
-            Arrays.sort(records, from, to, BY_KEY);
+    private void sortSame(int from, int to, int among) {
+        if (to - from == among) { // the shortest one ends where they begin to differ
+            sortByComparing(from, to);
+        } else if (to - from > 1) {
+            sort(from, to);
         }
     }
 
-    private static int sharedBytes(RecordChange[] records, int from, int to) {
-        byte[] first = records[from].key().unsafeArray();
-        int shared = first.length;
-        for (int i = from + 1; i < to; i++) {
-            byte[] key = records[i].key().unsafeArray();
-            int most = Math.min(shared, key.length);
-            int different = Arrays.mismatch(first, 0, most, key, 0, most);
+    private void sortByComparing(int from, int to) {
+        Integer[] boxed = new Integer[to - from];
+        Arrays.setAll(boxed, i -> places[from + i]);
+        Arrays.sort(boxed, this::compare);
+        for (int i = 0; i < boxed.length; i++) {
+            places[from + i] = boxed[i];
+        }
+    }
+
+    private int compare(int one, int other) {
+        int at = PackedRecords.nameAt(one);
+        int otherAt = PackedRecords.nameAt(other);
+        return Arrays.compareUnsigned(
+                records.chunk(one),
+                at,
+                at + records.nameSize(one),
+                records.chunk(other),
+                otherAt,
+                otherAt + records.nameSize(other));
+    }
+
+    private int sharedBytes(int from, int to) {
+        byte[] first = records.chunk(places[from]);
+        int firstAt = PackedRecords.nameAt(places[from]);
+        int shared = records.nameSize(places[from]);
+        for (int i = from + 1; i < to && shared > 0; i++) {
+            int at = PackedRecords.nameAt(places[i]);
+            int most = Math.min(shared, records.nameSize(places[i]));
+            int different =
+                    Arrays.mismatch(
+                            first,
+                            firstAt,
+                            firstAt + most,
+                            records.chunk(places[i]),
+                            at,
+                            at + most);
             shared = different < 0 ? most : different;
         }
         return shared;
     }
 
-    /** Eight bytes as a number, zeros for those behind the key's end. */
-    private static long wordAt(byte[] key, int at) {
-        if (at + Long.BYTES <= key.length) {
-            return (long) WORD.get(key, at);
+    /** Eight bytes of a name as a number, zeros for those behind its end. */
+    private long wordAt(int place, int skipped) {
+        byte[] chunk = records.chunk(place);
+        int at = PackedRecords.nameAt(place) + skipped;
+        int left = records.nameSize(place) - skipped;
+        if (left >= Long.BYTES) {
+            return (long) WORD.get(chunk, at);
         }
         long word = 0;
         for (int i = 0; i < Long.BYTES; i++) {
-            word = word << Byte.SIZE | (at + i < key.length ? key[at + i] & 0xff : 0);
+            word = word << Byte.SIZE | (i < left ? chunk[at + i] & 0xff : 0);
         }
         return word;
     }

@@ -164,7 +164,9 @@ final class RecordCache implements AutoCloseable {
         }
         for (int from = 0; from < changes.size(); from += FETCHED_AT_ONCE) {
             List<RecordChange> next =
-                    changes.subList(from, Math.min(from + FETCHED_AT_ONCE, changes.size()));
+                    List.copyOf( // each is made when it is asked for, see SortedRecords
+                            changes.subList(
+                                    from, Math.min(from + FETCHED_AT_ONCE, changes.size())));
             fetch(next);
             next.forEach(this::replace);
         }

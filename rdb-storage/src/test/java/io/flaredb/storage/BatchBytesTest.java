@@ -46,7 +46,14 @@ class BatchBytesTest {
             }
             Map<ColumnFamily, Integer> ids =
                     Map.of(ColumnFamily.RAW, 0, ColumnFamily.CAS, other.getID());
-            assertThat(BatchBytes.of(changes, ids)).as("seed %d", seed).isEqualTo(batch.data());
+            PackedRecords records = new PackedRecords();
+            int[] places =
+                    changes.stream()
+                            .mapToInt(change -> records.append(change, PackedRecords.NONE))
+                            .toArray();
+            assertThat(BatchBytes.of(records, places, ids))
+                    .as("seed %d", seed)
+                    .isEqualTo(batch.data());
         }
     }
 

@@ -67,12 +67,13 @@ class KeyOrderTest {
     private void assertSorts(Collection<Bytes> keys) {
         List<Bytes> shuffled = new ArrayList<>(keys);
         Collections.shuffle(shuffled, random);
-        RecordChange[] records =
+        PackedRecords records = new PackedRecords();
+        int[] places =
                 shuffled.stream()
                         .map(key -> new RecordChange(ColumnFamily.RAW, key, null))
-                        .toArray(RecordChange[]::new);
-        KeyOrder.sort(records);
-        assertThat(records)
+                        .mapToInt(change -> records.append(change, PackedRecords.NONE))
+                        .toArray();
+        assertThat(new SortedRecords(records, places))
                 .as("seed %d", seed)
                 .extracting(RecordChange::key)
                 .containsExactlyElementsOf(new TreeSet<>(keys));

@@ -13,6 +13,8 @@ import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
@@ -50,7 +52,7 @@ class PendingRecordsTest {
                             }
                             return new Thread(task);
                         })) {
-            starved.add(List.of(raw("a", "1"), raw("b", "1")));
+            starved.add(List.of(raw("a", "x".repeat(200))));
             assertThat(settled.getCount()).isEqualTo(1);
 
             hasThreads.set(true);
@@ -147,29 +149,68 @@ class PendingRecordsTest {
                 .containsExactly("a=1", "b=1");
     }
 
+    /** Wherever it is cut short, and also once other batches have followed. */
     @Test
-    void settlesNothingOfABatchThatAnErrorHasCutShort() throws RocksDBException {
-        pending.add(List.of(raw("a", "1")));
-        List<RecordChange> cutShort =
-                new AbstractList<>() {
-                    @Override
-                    public RecordChange get(int index) {
-                        if (index == 2) {
-                            throw new OutOfMemoryError("thrown by this test");
-                        }
-                        return raw(index == 0 ? "a" : "b", "2");
-                    }
+    void showsAndSettlesNothingOfABatchThatAnErrorHasCutShort() throws RocksDBException {
+        List<RecordChange> batch = List.of(raw("a", "2"), raw("b", "2"), raw("a", "3"));
+        for (int looks = 0; looks < 2 * batch.size(); looks++) {
+            written.clear();
+            pending.add(List.of(raw("a", "1")));
+            List<RecordChange> cutShort = failingAfter(looks, batch);
+            assertThatThrownBy(() -> pending.add(cutShort)).isInstanceOf(OutOfMemoryError.class);
+            assertThat(find("a")).isEqualTo("a=1");
+            assertThat(find("b")).isNull();
 
-                    @Override
-                    public int size() {
-                        return 3;
-                    }
-                };
-        assertThatThrownBy(() -> pending.add(cutShort)).isInstanceOf(OutOfMemoryError.class);
+            pending.add(List.of(raw("c", "1")));
+            assertThat(find("b")).isNull();
+            pending.settle();
+            assertThat(written.stream().flatMap(List::stream))
+                    .extracting(PendingRecordsTest::text)
+                    .containsExactly("a=1", "c=1");
+        }
+    }
+
+    private static List<RecordChange> failingAfter(int looks, List<RecordChange> batch) {
+        return new AbstractList<>() {
+            private int left = looks;
+
+            @Override
+            public RecordChange get(int index) {
+                if (left-- == 0) {
+                    throw new OutOfMemoryError("thrown by this test");
+                }
+                return batch.get(index);
+            }
+
+            @Override
+            public int size() {
+                return batch.size();
+            }
+        };
+    }
+
+    @Test
+    void losesNothingOfWritersThatComeAtTheSameTime() throws RocksDBException {
+        Map<Bytes, Long> rocks = new ConcurrentHashMap<>();
+        pending =
+                new PendingRecords(
+                        inOrder ->
+                                inOrder.forEach(change -> rocks.put(change.key(), number(change))),
+                        100_000);
+        int keysOfEach = 50_000;
+        try (ExecutorService writers = Executors.newFixedThreadPool(4)) {
+            for (String writer : List.of("a", "b", "c", "d")) {
+                var _ =
+                        writers.submit(() -> {
+                            for (int i = 0; i < keysOfEach; i++) {
+                                pending.add(List.of(numbered(Bytes.utf8(writer + i), i)));
+                            }
+                            return true;
+                        });
+            }
+        }
         pending.settle();
-        assertThat(written.stream().flatMap(List::stream))
-                .extracting(PendingRecordsTest::text)
-                .containsExactly("a=1");
+        assertThat(rocks.size()).isEqualTo(4 * keysOfEach);
     }
 
     @Test
