@@ -40,12 +40,6 @@ import org.slf4j.LoggerFactory;
 final class Database implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Database.class);
 
-    /** Of a write buffer: with a larger one fewer records are in RocksDB twice. */
-    private static final int PENDING_SHARE = 2;
-
-    /** What has waited, up to twice as much, goes to RocksDB in one array. */
-    private static final long MOST_PENDING_BYTES = 256 << 20;
-
     private final Path folder;
     private final AtomicBoolean abandoned = new AtomicBoolean();
     private final Tuning tuning;
@@ -132,9 +126,7 @@ final class Database implements AutoCloseable {
                                     descriptors,
                                     handles),
                             cache,
-                            Math.min(
-                                    options.writeBufferBytes() / PENDING_SHARE,
-                                    MOST_PENDING_BYTES));
+                            options.pendingBytes(Runtime.getRuntime().maxMemory()));
             for (int i = 0; i < present.size(); i++) {
                 database.handles.put(present.get(i), handles.get(i));
             }

@@ -68,7 +68,8 @@ final class PendingRecords implements AutoCloseable {
     }
 
     /**
-     * Writes all of {@code changes}. Waits only if RocksDB has not kept up.
+     * Writes all of {@code changes}. Waits for RocksDB only if it has not kept up, or if an error
+     * has cut the last batch short.
      *
      * @throws RocksDBException if it has failed before to take records over; then nothing is
      *     written

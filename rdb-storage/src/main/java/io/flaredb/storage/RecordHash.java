@@ -16,7 +16,14 @@ final class RecordHash {
 
     /** Keys that differ in a digit, as those of most programs do, differ in all its bits. */
     static long of(ColumnFamily family, byte[] key) {
-        long hash = (family.ordinal() + 1) * ODD + key.length;
+        return of(0, family, key);
+    }
+
+    /**
+     * @param seed whoever does not know it cannot make up keys that have the same hash
+     */
+    static long of(long seed, ColumnFamily family, byte[] key) {
+        long hash = seed + (family.ordinal() + 1) * ODD + key.length;
         int at = 0;
         for (; at + Long.BYTES <= key.length; at += Long.BYTES) {
             hash = mix(hash ^ (long) WORD.get(key, at));
@@ -28,8 +35,9 @@ final class RecordHash {
         return finish(mix(hash ^ rest));
     }
 
+    /** Both halves of the product: of the lower alone it is known what the top bit does to it. */
     private static long mix(long bits) {
-        return Long.rotateLeft(bits * ODD, 31);
+        return bits * ODD ^ Math.unsignedMultiplyHigh(bits, ODD);
     }
 
     /** The last step of MurmurHash3: each bit depends on all. */

@@ -5,6 +5,7 @@ import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.ThreadLocalRandom;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,6 +23,9 @@ final class RecordTable {
 
     /** What a key takes of the slots, of which a quarter to a half are in use. */
     private static final int KEY_BYTES = 3 * Long.BYTES;
+
+    /** Each of many keys with one hash would be compared with all others. */
+    private static final long SEED = ThreadLocalRandom.current().nextLong();
 
     private static final long EMPTY = 0;
     private static final VarHandle SLOT = MethodHandles.arrayElementVarHandle(long[].class);
@@ -146,7 +150,7 @@ final class RecordTable {
     }
 
     static int hash(ColumnFamily family, byte[] key) {
-        return (int) RecordHash.of(family, key);
+        return (int) RecordHash.of(SEED, family, key);
     }
 
     private static int hash(long slot) {

@@ -18,6 +18,15 @@ public record StorageOptions(long blockCacheBytes, long recordCacheBytes, long w
     private static final long MIB = 1024 * KIB;
     private static final long GIB = 1024 * MIB;
 
+    /** Of a write buffer: with a larger one fewer records are in RocksDB twice. */
+    private static final int PENDING_SHARE = 2;
+
+    /** Of the heap: while RocksDB takes nothing, there may be six times as much. */
+    private static final int PENDING_HEAP_SHARE = 32;
+
+    /** What has waited, up to twice as much, goes to RocksDB in one array. */
+    private static final long MOST_PENDING_BYTES = 256 * MIB;
+
     public StorageOptions {
         check("storage.block-cache-bytes", blockCacheBytes, MIB, 1024 * GIB);
         if (recordCacheBytes != 0) {
@@ -48,6 +57,13 @@ public record StorageOptions(long blockCacheBytes, long recordCacheBytes, long w
                 Math.max(MIB, (long) (usual.blockCacheBytes * share)),
                 Math.max(MIB, (long) (usual.recordCacheBytes * share)),
                 Math.max(MIB, (long) (usual.writeBufferBytes * share)));
+    }
+
+    /** From how many bytes on {@link PendingRecords} go to RocksDB. */
+    long pendingBytes(long heapBytes) {
+        return Math.min(
+                writeBufferBytes / PENDING_SHARE,
+                Math.min(heapBytes / PENDING_HEAP_SHARE, MOST_PENDING_BYTES));
     }
 
     private static void check(String key, long value, long min, long max) {

@@ -7,6 +7,12 @@ import org.junit.jupiter.api.Test;
 
 final class StorageOptionsTest {
     @Test
+    void letsFewerRecordsWaitInASmallHeap() {
+        assertThat(StorageOptions.defaults().pendingBytes(8L << 30)).isEqualTo(16 << 20);
+        assertThat(StorageOptions.defaults().pendingBytes(128 << 20)).isEqualTo(4 << 20);
+    }
+
+    @Test
     void hasDefaults() {
         assertThat(StorageOptions.defaults())
                 .isEqualTo(new StorageOptions(128 << 20, 64 << 20, 32 << 20));
