@@ -162,39 +162,41 @@ final class RecordCache implements AutoCloseable {
         if (!used) {
             return; // nobody reads from a replica that only follows
         }
-        for (int from = 0; from < changes.size(); from += FETCHED_AT_ONCE) {
-            List<RecordChange> next =
-                    List.copyOf( // each is made when it is asked for, see SortedRecords
-                            changes.subList(
-                                    from, Math.min(from + FETCHED_AT_ONCE, changes.size())));
-            fetch(next);
-            next.forEach(this::replace);
+        RecordChange[] next = new RecordChange[FETCHED_AT_ONCE];
+        long[] hashes = new long[FETCHED_AT_ONCE];
+        int count = 0;
+        for (RecordChange change : changes) { // each is made when it is asked for: only once
+            if (!isOutside(change)) {
+                next[count] = change;
+                hashes[count++] = hash(change);
+            }
+            if (count == FETCHED_AT_ONCE) {
+                replace(next, hashes, count);
+                count = 0;
+            }
         }
+        replace(next, hashes, count);
     }
 
     /**
-     * Makes the processor fetch what {@link #replace} needs: it waits for the memory of many
-     * records at the same time, as long as what it does next does not depend on any.
+     * First makes the processor fetch what is needed: it waits for the memory of many records at
+     * the same time, as long as what it does next does not depend on any.
      */
-    private void fetch(List<RecordChange> changes) {
+    private void replace(RecordChange[] changes, long[] hashes, int count) {
         long touched = 0;
-        for (RecordChange change : changes) {
-            touched += isOutside(change) ? 0 : slots.touchTags(slots.setOf(hash(change)));
+        for (int i = 0; i < count; i++) {
+            touched += slots.touchTags(slots.setOf(hashes[i]));
         }
-        for (RecordChange change : changes) {
-            if (!isOutside(change)) {
-                long hash = hash(change);
-                touched += slots.touchSlot(slots.setOf(hash), hash);
-            }
+        for (int i = 0; i < count; i++) {
+            touched += slots.touchSlot(slots.setOf(hashes[i]), hashes[i]);
         }
         fetched = touched;
+        for (int i = 0; i < count; i++) {
+            replace(changes[i], hashes[i]);
+        }
     }
 
-    private void replace(RecordChange change) {
-        if (isOutside(change)) {
-            return;
-        }
-        long hash = hash(change);
+    private void replace(RecordChange change, long hash) {
         long set = slots.setOf(hash);
         // Most are not here, and to lock a set takes longer than to look.
         if (find(set, hash, change) != RecordSlots.NONE) {

@@ -108,6 +108,22 @@ final class RecordCacheTest {
     }
 
     @Test
+    void replacesAllOfMoreRecordsThanItFetchesAtOnce() {
+        List<RecordChange> changes = new ArrayList<>();
+        for (int i = 0; i < 100; i++) {
+            read("k" + i, "old");
+            changes.addAll(change("k" + i, "new" + i));
+            changes.add(new RecordChange(ColumnFamily.REQUESTS, Bytes.utf8("k" + i), null));
+        }
+
+        cache.replace(changes);
+
+        for (int i = 0; i < 100; i++) {
+            assertThat(cached("k" + i)).isEqualTo("new" + i);
+        }
+    }
+
+    @Test
     void refusesWhatWasReadBeforeAReplacement() {
         long before = stamp("k");
         replace("k", "1");

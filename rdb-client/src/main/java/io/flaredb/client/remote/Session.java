@@ -2,7 +2,6 @@ package io.flaredb.client.remote;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.proto.kv.RequestId;
-import java.util.BitSet;
 
 /**
  * The numbers of one session's writes: which are taken, and the lowest one that is still in flight.
@@ -23,9 +22,12 @@ final class Session {
     private final long startMs;
     private final long begunMs;
 
-    /** Sequences that are in flight no more, from {@link #lowest} on, each modulo the window. */
+    /**
+     * Sequences that are in flight no more, from {@link #lowest} on, each modulo the window. No
+     * {@code BitSet}: that searches all of itself whenever its last bit is cleared.
+     */
     @GuardedBy("this")
-    private final BitSet done = new BitSet(WINDOW);
+    private final boolean[] done = new boolean[WINDOW];
 
     @GuardedBy("this")
     private long lowest = 1;
@@ -65,9 +67,9 @@ final class Session {
         if (sequence < lowest) {
             return;
         }
-        done.set(slot(sequence));
-        while (lowest < next && done.get(slot(lowest))) {
-            done.clear(slot(lowest));
+        done[slot(sequence)] = true;
+        while (lowest < next && done[slot(lowest)]) {
+            done[slot(lowest)] = false;
             lowest++;
         }
     }

@@ -64,6 +64,7 @@ final class StoreCalls {
         private final StoreMethod<Q, A> method;
         private final Q request;
         private final Attempts attempts;
+        private final long leftNanos;
         private final long patienceNanos;
         private final boolean isPart; // of the time that is left: there is some for another
         private final AtomicBoolean over = new AtomicBoolean(); // it has ended, or was overtaken
@@ -83,6 +84,7 @@ final class StoreCalls {
             this.method = method;
             this.request = request;
             this.attempts = attempts;
+            this.leftNanos = leftNanos;
             this.patienceNanos = patienceNanos;
             this.isPart = patienceNanos < leftNanos;
         }
@@ -95,7 +97,6 @@ final class StoreCalls {
                         .send(bytes, patienceNanos, timer, this::call);
             }
             if (method.way() instanceof Way.Together<Q, A> together) {
-                long leftNanos = isPart ? attempts.deadline().remainingNanos() : patienceNanos;
                 return channels.commands(route.address())
                         .send(together, request, patienceNanos, leftNanos, this::isSlow);
             }
