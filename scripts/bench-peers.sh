@@ -7,7 +7,8 @@
 #
 #   --rounds N         turns of each system (5)
 #   --seconds N        how long each load is measured (20)
-#   --warm-up N        seconds of load before the first is measured (20)
+#   --warm-up N        least seconds of load before the first is measured (20)
+#   --warm-up-limit N  most seconds of it, while Java still compiles (180, or --warm-up if that is more)
 #   --settle N         seconds that each load runs before it is measured (2)
 #   --in-flight LIST   operations under way at any time (1,64,256)
 #   --nodes N          servers of each system (1)
@@ -55,7 +56,7 @@ while [ $# -gt 0 ]; do
             exit 0
             ;;
         --no-build) build= ;;
-        --rounds | --seconds | --warm-up | --settle | --nodes | --value-size | --keys)
+        --rounds | --seconds | --warm-up | --warm-up-limit | --settle | --nodes | --value-size | --keys)
             [[ ${2-} =~ ^[0-9]+(\.[0-9]+)?$ ]] || wrong "$1 needs a number"
             options+=("$1" "$2")
             shift

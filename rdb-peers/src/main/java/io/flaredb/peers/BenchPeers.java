@@ -1,6 +1,7 @@
 package io.flaredb.peers;
 
 import io.flaredb.bench.DataSet;
+import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
 import io.flaredb.peers.report.JsonReport;
 import io.flaredb.peers.report.Report;
@@ -42,6 +43,7 @@ final class BenchPeers implements Callable<Integer> {
     private static final String ALL = "flaredb,etcd,zookeeper,redis,redis-merged,rheakv,bare-raft";
 
     private static final long PATIENCE_SECONDS = 30;
+    private static final double USUAL_WARM_UP_LIMIT_SECONDS = 180;
 
     @Spec private CommandSpec spec;
 
@@ -53,8 +55,14 @@ final class BenchPeers implements Callable<Integer> {
 
     @Option(
             names = "--warm-up",
-            description = "Seconds of load before the first is measured. Default: 20.")
+            description = "Least seconds of load before the first is measured. Default: 20.")
     private double warmUp = 20;
+
+    @Option(
+            names = "--warm-up-limit",
+            description =
+                    "Most seconds of it, while Java still compiles. Default: 180, or --warm-up if that is more.")
+    private @Nullable Double warmUpLimit;
 
     @Option(
             names = "--settle",
@@ -187,7 +195,7 @@ final class BenchPeers implements Callable<Integer> {
         List<Integer> atOnce = orQuick("--in-flight", inFlight, List.of(64));
         return new Plan(
                 orQuick("--rounds", rounds, 1),
-                duration(orQuick("--warm-up", warmUp, 1.5)),
+                warmUp(),
                 duration(orQuick("--settle", settle, 0.2)),
                 duration(orQuick("--seconds", seconds, 1.0)),
                 nodes,
@@ -195,6 +203,18 @@ final class BenchPeers implements Callable<Integer> {
                 atOnce,
                 valueSize,
                 keys == null ? usualKeys(atOnce) : keys);
+    }
+
+    private WarmUp warmUp() {
+        double least = orQuick("--warm-up", warmUp, 1.5);
+        if (least < 0) {
+            throw new IllegalArgumentException("warm-up: 0 and more seconds");
+        }
+        if (warmUpLimit != null) {
+            return new WarmUp(duration(least), duration(warmUpLimit));
+        }
+        double most = quick ? least : Math.max(least, USUAL_WARM_UP_LIMIT_SECONDS);
+        return new WarmUp(duration(least), duration(most));
     }
 
     private int usualKeys(List<Integer> atOnce) {

@@ -28,12 +28,13 @@ final class Circumstances {
                     data + " is in memory (" + fileSystem + "): choose a disk with --data");
         }
         return List.of(
-                "%d rounds; every load %s s, %s s into it, after %s s of warm-up in each turn"
+                "%d rounds; every load %s s, %s s into it, after %s to %s s of warm-up in each turn"
                         .formatted(
                                 plan.rounds(),
                                 seconds(plan.duration()),
                                 seconds(plan.settling()),
-                                seconds(plan.warmUp())),
+                                seconds(plan.warmUp().atLeast()),
+                                seconds(plan.warmUp().atMost())),
                 "%d node(s), %,d keys, values of %d B, every write synced to disk before its answer"
                         .formatted(plan.nodes(), plan.keys(), plan.valueBytes()),
                 "%d processors, Java %s, %s %s, data on %s"
@@ -48,7 +49,8 @@ final class Circumstances {
                                 .flatMap(system -> system.version().stream())
                                 .distinct()
                                 .collect(Collectors.joining("; ")),
-                "ratios: FlareDB's throughput to the system's, round by round; their median");
+                "ratios: FlareDB's throughput to the system's, round by round; their median",
+                "compiling: the share of Java's compilers in the processor time of client and servers");
     }
 
     private static String seconds(Duration duration) {

@@ -1,5 +1,6 @@
 package io.flaredb.peers;
 
+import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
 import io.flaredb.peers.load.Cell;
 import io.flaredb.peers.load.LoadArguments;
@@ -22,7 +23,7 @@ import java.util.Set;
  */
 record Plan(
         int rounds,
-        Duration warmUp,
+        WarmUp warmUp,
         Duration settling,
         Duration duration,
         int nodes,
@@ -51,8 +52,8 @@ record Plan(
         if (duration.isNegative() || duration.isZero()) {
             throw new IllegalArgumentException("seconds: above 0");
         }
-        if (warmUp.isNegative() || settling.isNegative()) {
-            throw new IllegalArgumentException("warm-up and settle: 0 and more seconds");
+        if (settling.isNegative()) {
+            throw new IllegalArgumentException("settle: 0 and more seconds");
         }
         workloads = List.copyOf(workloads);
         inFlight = List.copyOf(inFlight);
@@ -92,7 +93,7 @@ record Plan(
     Duration longestTurn(int cells) {
         return duration.plus(settling)
                 .multipliedBy(cells)
-                .plus(warmUp)
+                .plus(warmUp.atMost())
                 .plus(EACH_KEY.multipliedBy(keys))
                 .plus(SPARE);
     }

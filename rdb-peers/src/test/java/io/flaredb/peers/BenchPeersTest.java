@@ -18,6 +18,7 @@ class BenchPeersTest {
             strings = {
                 "--seconds=0",
                 "--warm-up=-5",
+                "--warm-up-limit=19",
                 "--settle=-1",
                 "--nodes=8",
                 "--in-flight=0",

@@ -2,6 +2,7 @@ package io.flaredb.peers;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
 import java.time.Duration;
 import java.util.List;
@@ -19,6 +20,14 @@ class PlanTest {
     private static Plan plan(int keys) {
         Duration second = Duration.ofSeconds(1);
         return new Plan(
-                1, second, second, second, 1, List.of(Workload.PUT), List.of(64), 128, keys);
+                1,
+                new WarmUp(second, second),
+                second,
+                second,
+                1,
+                List.of(Workload.PUT),
+                List.of(64),
+                128,
+                keys);
     }
 }

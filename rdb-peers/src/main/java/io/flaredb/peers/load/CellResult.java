@@ -2,6 +2,7 @@ package io.flaredb.peers.load;
 
 import com.google.gson.Gson;
 import io.flaredb.bench.LoadResult;
+import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -11,6 +12,9 @@ import org.jspecify.annotations.Nullable;
  * @param perSecond operations answered with success
  * @param p50Micros the half of the operations were answered at least as fast
  * @param p99Micros 99 of 100 were
+ * @param warmUpSeconds how long all loads had run before the first was measured
+ * @param compilingShare of the processor time of client and servers while it ran, what Java's
+ *     compilers took: 0 to 1; 0 also where the system is not Linux
  * @param conflicts swaps that met another version: none are expected
  * @param failures operations that failed
  * @param firstFailure what the first of them said
@@ -20,18 +24,22 @@ public record CellResult(
         double perSecond,
         double p50Micros,
         double p99Micros,
+        double warmUpSeconds,
+        double compilingShare,
         long conflicts,
         long failures,
         @Nullable String firstFailure) {
     private static final String PREFIX = "result ";
     private static final Gson GSON = new Gson();
 
-    static CellResult of(Cell cell, LoadResult result) {
+    static CellResult of(Cell cell, LoadResult result, Duration warmUp, double compilingShare) {
         return new CellResult(
                 cell.toString(),
                 result.perSecond(),
                 result.latencies().p50().toNanos() / 1e3,
                 result.latencies().p99().toNanos() / 1e3,
+                warmUp.toMillis() / 1e3,
+                compilingShare,
                 result.conflicts(),
                 result.failures(),
                 result.firstFailure());

@@ -7,17 +7,15 @@ import io.flaredb.bench.LoadRunner;
 import io.flaredb.bench.Progress;
 import io.flaredb.bench.Target;
 import io.flaredb.bench.WarmUp;
-import io.flaredb.bench.Workload;
 import io.flaredb.bytes.Bytes;
 import java.io.PrintStream;
 import java.time.Duration;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.DoubleSupplier;
 
 /** Puts the loads on one system, one after the other. */
 public final class Load {
@@ -26,6 +24,12 @@ public final class Load {
     private static final long READY_NANOS = TimeUnit.SECONDS.toNanos(90);
     private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
     private static final long PROBE_SECONDS = 5;
+
+    /** Of a warm-up, for all loads together: compilers pause for a second and go on. */
+    private static final Duration PASS = Duration.ofSeconds(8);
+
+    /** The compilers' share of the processor time in a pass, below which a system is warm. */
+    private static final double LITTLE_COMPILING = 0.05;
 
     private Load() {}
 
@@ -50,6 +54,12 @@ public final class Load {
          * @throws Exception whatever is wrong: the process ends with it
          */
         void run() throws Exception;
+    }
+
+    /** A part of a warm-up. */
+    @FunctionalInterface
+    interface Pass {
+        void run(Duration length) throws InterruptedException;
     }
 
     /**
@@ -86,41 +96,53 @@ public final class Load {
      */
     public static void run(Target target, LoadArguments load, PrintStream out)
             throws InterruptedException {
+        DoubleSupplier compiling = CompilerWatch.ofTurn()::nextShare;
         LoadRunner runner =
                 new LoadRunner(
                         target,
                         new DataSet(load.keys(), CONTENDED_KEYS, load.valueBytes(), load.seed()));
-        warmUp(runner, load);
+        Duration warmedUp =
+                warmUp(load.warmUp(), length -> pass(runner, load.cells(), length), compiling);
         for (Cell cell : load.cells()) {
-            LoadResult result = runner.run(options(cell, load), Progress.NONE);
-            out.println(CellResult.of(cell, result).toLine());
+            LoadResult result =
+                    runner.run(options(cell, load.settling(), load.duration()), Progress.NONE);
+            out.println(CellResult.of(cell, result, warmedUp, compiling.getAsDouble()).toLine());
             out.flush();
         }
     }
 
-    /** Each workload with most operations in flight, which is how code gets hot soonest. */
-    private static void warmUp(LoadRunner runner, LoadArguments load) throws InterruptedException {
-        Map<Workload, Integer> most = new LinkedHashMap<>();
-        load.cells().forEach(cell -> most.merge(cell.workload(), cell.inFlight(), Math::max));
-        Duration each = load.warmUp().dividedBy(most.size());
-        if (each.isZero()) {
-            return;
+    /**
+     * Runs passes until little is compiled in one, within the bounds.
+     *
+     * @return how long they ran
+     */
+    static Duration warmUp(WarmUp bounds, Pass pass, DoubleSupplier compiling)
+            throws InterruptedException {
+        Duration passed = Duration.ZERO;
+        boolean isWarm = false;
+        while (!isWarm && passed.compareTo(bounds.atMost()) < 0) {
+            Duration left = bounds.atMost().minus(passed);
+            Duration length = left.compareTo(PASS) < 0 ? left : PASS;
+            pass.run(length);
+            passed = passed.plus(length);
+            isWarm =
+                    compiling.getAsDouble() < LITTLE_COMPILING
+                            && passed.compareTo(bounds.atLeast()) >= 0;
         }
-        WarmUp none = new WarmUp(Duration.ZERO, Duration.ZERO);
-        for (Map.Entry<Workload, Integer> entry : most.entrySet()) {
-            runner.run(
-                    new LoadOptions(entry.getKey(), entry.getValue(), 0, none, each),
-                    Progress.NONE);
+        return passed;
+    }
+
+    /** All loads, since each makes other code hot. */
+    private static void pass(LoadRunner runner, List<Cell> cells, Duration length)
+            throws InterruptedException {
+        for (Cell cell : cells) {
+            runner.run(options(cell, Duration.ZERO, length.dividedBy(cells.size())), Progress.NONE);
         }
     }
 
-    private static LoadOptions options(Cell cell, LoadArguments load) {
+    private static LoadOptions options(Cell cell, Duration settling, Duration duration) {
         return new LoadOptions(
-                cell.workload(),
-                cell.inFlight(),
-                0,
-                new WarmUp(load.settling(), load.settling()),
-                load.duration());
+                cell.workload(), cell.inFlight(), 0, new WarmUp(settling, settling), duration);
     }
 
     private static void awaitWrites(Target target) throws InterruptedException, TimeoutException {

@@ -1,5 +1,6 @@
 package io.flaredb.peers.load;
 
+import io.flaredb.bench.WarmUp;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -12,7 +13,7 @@ import java.util.stream.Collectors;
  * @param addresses of the servers, {@code host:port}
  * @param cells the loads, in their order
  * @param duration how long each is measured
- * @param warmUp for all together, before the first is measured
+ * @param warmUp for all together, before the first is measured: until little is compiled
  * @param settling how long each runs right before it is measured
  * @param valueBytes size of each value
  * @param keys how many there are
@@ -22,12 +23,12 @@ public record LoadArguments(
         List<String> addresses,
         List<Cell> cells,
         Duration duration,
-        Duration warmUp,
+        WarmUp warmUp,
         Duration settling,
         int valueBytes,
         int keys,
         long seed) {
-    private static final int LENGTH = 8;
+    private static final int LENGTH = 9;
 
     public LoadArguments {
         addresses = List.copyOf(addresses);
@@ -43,7 +44,8 @@ public record LoadArguments(
                 String.join(",", addresses),
                 cells.stream().map(Cell::toString).collect(Collectors.joining(",")),
                 Long.toString(duration.toMillis()),
-                Long.toString(warmUp.toMillis()),
+                Long.toString(warmUp.atLeast().toMillis()),
+                Long.toString(warmUp.atMost().toMillis()),
                 Long.toString(settling.toMillis()),
                 Integer.toString(valueBytes),
                 Integer.toString(keys),
@@ -54,18 +56,23 @@ public record LoadArguments(
     public static LoadArguments parse(List<String> arguments) {
         if (arguments.size() != LENGTH) {
             throw new IllegalArgumentException(
-                    "addresses, cells, duration, warm-up, settling, value size, keys, seed; got "
+                    "addresses, cells, duration, least and most warm-up, settling, value size,"
+                            + " keys, seed; got "
                             + arguments);
         }
         return new LoadArguments(
                 split(arguments.get(0)),
                 split(arguments.get(1)).stream().map(Cell::parse).toList(),
-                Duration.ofMillis(Long.parseLong(arguments.get(2))),
-                Duration.ofMillis(Long.parseLong(arguments.get(3))),
-                Duration.ofMillis(Long.parseLong(arguments.get(4))),
-                Integer.parseInt(arguments.get(5)),
+                millis(arguments.get(2)),
+                new WarmUp(millis(arguments.get(3)), millis(arguments.get(4))),
+                millis(arguments.get(5)),
                 Integer.parseInt(arguments.get(6)),
-                Long.parseLong(arguments.get(7)));
+                Integer.parseInt(arguments.get(7)),
+                Long.parseLong(arguments.get(8)));
+    }
+
+    private static Duration millis(String text) {
+        return Duration.ofMillis(Long.parseLong(text));
     }
 
     private static List<String> split(String text) {

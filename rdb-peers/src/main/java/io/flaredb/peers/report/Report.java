@@ -28,6 +28,8 @@ public final class Report {
                     "p99 us",
                     "FlareDB is",
                     "min..max",
+                    "warm-up s",
+                    "compiling",
                     "rounds");
 
     private final Samples samples = new Samples();
@@ -129,6 +131,8 @@ public final class Report {
                 median(system, cell, CellResult::p99Micros),
                 ratio.map(each -> times(each.median()) + "x").orElse("-"),
                 ratio.map(each -> times(each.min()) + ".." + times(each.max())).orElse("-"),
+                median(system, cell, CellResult::warmUpSeconds),
+                median(system, cell, result -> 100 * result.compilingShare()) + "%",
                 Integer.toString(samples.rounds(system, cell).size()));
     }
 

@@ -4,11 +4,14 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 
+import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.DoubleStream;
 import org.junit.jupiter.api.Test;
 
 class LoadTest {
@@ -20,7 +23,7 @@ class LoadTest {
                             new Cell(Workload.PUT, 4),
                             new Cell(Workload.CAS, 4)),
                     Duration.ofMillis(50),
-                    Duration.ofMillis(30),
+                    new WarmUp(Duration.ofMillis(20), Duration.ofMillis(30)),
                     Duration.ofMillis(10),
                     16,
                     100,
@@ -33,7 +36,7 @@ class LoadTest {
 
     @Test
     void passesItsResultsThroughALine() {
-        CellResult result = new CellResult("put:64", 12_345.5, 10.25, 99, 1, 2, "why");
+        CellResult result = new CellResult("put:64", 12_345.5, 10.25, 99, 24, 0.03, 1, 2, "why");
 
         assertThat(CellResult.isResult(result.toLine())).isTrue();
         assertThat(CellResult.parse(result.toLine())).isEqualTo(result);
@@ -45,6 +48,36 @@ class LoadTest {
         assertThatIllegalArgumentException().isThrownBy(() -> Cell.parse("put"));
         assertThatIllegalArgumentException().isThrownBy(() -> Cell.parse("put:0"));
         assertThatIllegalArgumentException().isThrownBy(() -> Cell.parse("sing:1"));
+    }
+
+    @Test
+    void warmsUpUntilLittleIsCompiled() throws InterruptedException {
+        assertThat(passes(10, 100, 0.4, 0.2, 0.06, 0.04)).containsExactly(8L, 8L, 8L, 8L);
+    }
+
+    @Test
+    void warmsUpForTheLeastTimeAlsoWhereNothingIsCompiled() throws InterruptedException {
+        assertThat(passes(20, 100, 0, 0, 0)).containsExactly(8L, 8L, 8L);
+    }
+
+    @Test
+    void warmsUpNoLongerThanItsLimit() throws InterruptedException {
+        assertThat(passes(0, 19, 0.4, 0.4, 0.4)).containsExactly(8L, 8L, 3L);
+        assertThat(passes(0, 0)).isEmpty();
+    }
+
+    /** The seconds of each, where the compilers take these shares one after the other. */
+    private static List<Long> passes(int leastSeconds, int mostSeconds, double... compiling)
+            throws InterruptedException {
+        List<Long> passes = new ArrayList<>();
+        Duration warmedUp =
+                Load.warmUp(
+                        new WarmUp(
+                                Duration.ofSeconds(leastSeconds), Duration.ofSeconds(mostSeconds)),
+                        length -> passes.add(length.toSeconds()),
+                        DoubleStream.of(compiling).iterator()::nextDouble);
+        assertThat(warmedUp).hasSeconds(passes.stream().mapToLong(each -> each).sum());
+        return passes;
     }
 
     @Test

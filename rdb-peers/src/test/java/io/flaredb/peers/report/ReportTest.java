@@ -20,7 +20,9 @@ class ReportTest {
 
     private void measured(String system, int round, double perSecond) {
         samples.add(
-                system, round, new CellResult(PUTS.toString(), perSecond, 100, 1_000, 0, 0, null));
+                system,
+                round,
+                new CellResult(PUTS.toString(), perSecond, 100, 1_000, 48, 0.031, 0, 0, null));
     }
 
     /** The machine is slow in the second round: that must not show in the ratio. */
@@ -60,13 +62,21 @@ class ReportTest {
     }
 
     @Test
+    void showsHowLongASystemWarmedUpAndWhatWasStillCompiled() {
+        measured("flaredb", 1, 30_000);
+
+        assertThat(report.markdown()).containsPattern("flaredb .*\\| +48 \\| +3% \\|");
+    }
+
+    @Test
     void tellsFailuresAndConflicts() {
         samples.add(
                 "etcd",
                 1,
-                new CellResult("cas:1", 10, 100, 1_000, 3, 2, "StatusRuntimeException: late"));
+                new CellResult(
+                        "cas:1", 10, 100, 1_000, 48, 0.031, 3, 2, "StatusRuntimeException: late"));
 
-        samples.add("redis", 1, new CellResult("cas:1", 10, 100, 1_000, 3, 0, null));
+        samples.add("redis", 1, new CellResult("cas:1", 10, 100, 1_000, 48, 0.031, 3, 0, null));
 
         assertThat(report.markdown())
                 .contains("etcd, cas:1, round 1: 2 failures, 3 conflicts; StatusRuntimeException")
