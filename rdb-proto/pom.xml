@@ -13,6 +13,8 @@
   <properties>
     <!-- Runs inside other people's programs. -->
     <maven.compiler.release>17</maven.compiler.release>
+    <!-- All of it is generated: Error Prone would look at it, and tell nothing. -->
+    <flaredb.checks />
   </properties>
 
   <dependencies>
