@@ -6,27 +6,12 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ScopeType;
 
-/** {@code flaredb} itself: the root of all commands. */
+/** {@code flaredb} itself: the root of all commands, which are its {@link Subcommands}. */
 @Command(
         name = "flaredb",
         description = "A distributed key-value store with compare-and-swap.",
         versionProvider = FlaredbCommand.Version.class,
         synopsisSubcommandLabel = "COMMAND",
-        subcommands = {
-            DevCommand.class,
-            PdCommand.class,
-            ServerCommand.class,
-            RawCommand.class,
-            CasCommand.class,
-            TsoCommand.class,
-            StatusCommand.class,
-            StoreCommand.class,
-            RegionCommand.class,
-            BenchCommand.class,
-            CompletionCommand.class,
-            TrainCommand.class,
-            HelpCommand.class
-        },
         exitCodeListHeading = "%nExit codes:%n",
         exitCodeList = {
             "0:done",

@@ -28,7 +28,7 @@ public final class Main {
         try {
             // Libraries would report what the command's one line reports already.
             Logging.start(LogLevel.ofEnvironment(terminal.env(), LogLevel.OFF), terminal.err());
-            CommandLine line = commandLine(terminal, failures);
+            CommandLine line = commandLine(terminal, failures, args);
             int exitCode = line.execute(args);
             if (exitCode == ExitCode.DONE.number()) {
                 terminal.out().finish(); // of help, say, nobody else asks whether it was written
@@ -55,14 +55,14 @@ public final class Main {
                         || last.matchedOptions().stream().anyMatch(ArgSpec::required));
     }
 
-    private static CommandLine commandLine(Terminal terminal, Failures failures) {
-        return new CommandLine(new FlaredbCommand(terminal))
+    private static CommandLine commandLine(Terminal terminal, Failures failures, String... args) {
+        return Subcommands.below(new FlaredbCommand(terminal), args)
                 .setOut(new PrintWriter(terminal.out(), true, StandardCharsets.UTF_8))
                 .setErr(new PrintWriter(terminal.err(), true, StandardCharsets.UTF_8))
                 .setExpandAtFiles(false) // a key may start with @
                 .registerConverter(Path.class, new Converters.FilePath())
                 .setPosixClusteredShortOptionsAllowed(false)
-                .setParameterExceptionHandler((failure, args) -> failures.usage(failure))
+                .setParameterExceptionHandler((failure, given) -> failures.usage(failure))
                 .setExecutionExceptionHandler(
                         (failure, line, parsed) -> failures.execution(failure));
     }

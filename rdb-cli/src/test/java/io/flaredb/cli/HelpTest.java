@@ -21,7 +21,7 @@ class HelpTest {
     static Stream<String> commands() {
         List<String> commands = new ArrayList<>();
         Terminal none = new Terminal(System.in, new AnswerStream(System.out), System.err, Map.of());
-        addAll("", new CommandLine(new FlaredbCommand(none)), commands);
+        addAll("", Subcommands.below(new FlaredbCommand(none)), commands);
         return commands.stream();
     }
 

@@ -1,0 +1,45 @@
+package io.flaredb.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.Map;
+import java.util.Set;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class SubcommandsTest {
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "raw get cas",
+                "raw --help",
+                "--pd 127.0.0.1:1 raw get k",
+                "--pd=127.0.0.1:1 -o json raw get k",
+                "--encoding status raw get k"
+            })
+    void onlyTheCommandThatIsAskedForIsRead(String words) {
+        assertThat(read(words)).containsExactly("raw");
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "",
+                "--pd",
+                "--help raw",
+                "help raw",
+                "completion",
+                "rwa get k",
+                "--what raw"
+            })
+    void allAreReadWhereTheAnswerMayTellOfOthers(String words) {
+        assertThat(read(words)).contains("dev", "raw", "cas", "help");
+    }
+
+    private static Set<String> read(String words) {
+        Terminal none = new Terminal(System.in, new AnswerStream(System.out), System.err, Map.of());
+        return Subcommands.below(new FlaredbCommand(none), words.split(" "))
+                .getSubcommands()
+                .keySet();
+    }
+}
