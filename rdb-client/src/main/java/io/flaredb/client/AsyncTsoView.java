@@ -15,8 +15,7 @@ final class AsyncTsoView implements AsyncTso {
 
     @Override
     public CompletableFuture<Long> next() {
-        return calls.start(
-                deadline -> backend.timestamps(1, deadline).thenApply(TimestampRange::first));
+        return calls.start(deadline -> backend.timestamps(1, deadline), TimestampRange::first);
     }
 
     @Override

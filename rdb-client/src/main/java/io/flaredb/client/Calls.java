@@ -53,6 +53,17 @@ final class Calls {
      */
     <T extends @Nullable Object> CompletableFuture<T> start(
             Function<Deadline, CompletableFuture<T>> operation) {
+        return start(operation, whole -> whole);
+    }
+
+    /**
+     * As {@link #start(Function)}, for who wants only a part of the answer: a future less than with
+     * {@code thenApply}.
+     *
+     * @param part throws nothing
+     */
+    <A extends @Nullable Object, T extends @Nullable Object> CompletableFuture<T> start(
+            Function<Deadline, CompletableFuture<A>> operation, Function<A, T> part) {
         if (lifecycle.closed) {
             return CompletableFuture.failedFuture(new RefusedException("this client is closed"));
         }
@@ -63,7 +74,7 @@ final class Calls {
                                     + " operations are in flight, as many as max-in-flight"
                                     + " allows: wait for some of them to end"));
         }
-        CompletableFuture<T> running;
+        CompletableFuture<A> running;
         try {
             running = operation.apply(Deadline.after(options.timeout()));
         } catch (RuntimeException e) { // an invalid request, say
@@ -78,10 +89,11 @@ final class Calls {
         boolean sameThread = handOver == null || running.isCompletedExceptionally();
         running.whenComplete((answer, error) -> {
             lifecycle.free.release();
+            Runnable ending = () -> end(result, answer, part, error, options.executor());
             if (sameThread) {
-                end(result, answer, error, options.executor());
+                ending.run();
             } else {
-                handOver(result, answer, error, options.executor());
+                handOver(ending, options.executor());
             }
         });
         return result;
@@ -90,7 +102,10 @@ final class Calls {
     /** Ends a future on the executor; a write whose fate is unknown is resolved there as well. */
     static <T extends @Nullable Object> void handOver(
             CompletableFuture<T> result, T answer, @Nullable Throwable error, Executor executor) {
-        Runnable ending = () -> end(result, answer, error, executor);
+        handOver(() -> end(result, answer, whole -> whole, error, executor), executor);
+    }
+
+    private static void handOver(Runnable ending, Executor executor) {
         try {
             executor.execute(ending);
         } catch (RuntimeException | Error notTaken) { // it is full, or shut down
@@ -102,10 +117,14 @@ final class Calls {
         }
     }
 
-    private static <T extends @Nullable Object> void end(
-            CompletableFuture<T> result, T answer, @Nullable Throwable error, Executor executor) {
+    private static <A extends @Nullable Object, T extends @Nullable Object> void end(
+            CompletableFuture<T> result,
+            A answer,
+            Function<A, T> part,
+            @Nullable Throwable error,
+            Executor executor) {
         if (error == null) {
-            result.complete(answer);
+            result.complete(part.apply(answer));
             return;
         }
         Throwable cause = RetryLoop.unwrap(error);

@@ -23,12 +23,13 @@ import org.jspecify.annotations.Nullable;
 /**
  * Gets timestamps for all callers over one stream.
  *
- * <p>One message is under way at a time. Callers who come meanwhile wait, and the next message asks
- * for all of them together: the busier the client, the larger the messages. Timestamps of a message
- * that was lost are lost too, which does no harm; its callers are asked for again. So they are
- * where a message has no answer for part of their timeout: over a new stream and a new connection,
- * since the old one may be dead without knowing. What still comes over the old stream is ignored,
- * so that timestamps grow.
+ * <p>One message is under way at a time. Callers who come meanwhile, or while its answer is dealt
+ * out, wait, and the next message asks for all of them together: the busier the client, the larger
+ * the messages. (It could not leave earlier: the thread that deals out is the one that sends.)
+ * Timestamps of a message that was lost are lost too, which does no harm; its callers are asked for
+ * again. So they are where a message has no answer for part of their timeout: over a new stream and
+ * a new connection, since the old one may be dead without knowing. What still comes over the old
+ * stream is ignored, so that timestamps grow.
  *
  * <p>Invariants, under the lock:
  *
@@ -72,6 +73,9 @@ final class TimestampStream implements TimestampCall.Listener, AutoCloseable {
     private boolean pausing; // until the timer fires after a failure
 
     @GuardedBy("this")
+    private boolean dealingOut;
+
+    @GuardedBy("this")
     private boolean sweepPlanned;
 
     @GuardedBy("this")
@@ -95,23 +99,33 @@ final class TimestampStream implements TimestampCall.Listener, AutoCloseable {
     CompletableFuture<TimestampRange> next(int count, Deadline deadline) {
         Caller caller = new Caller(count, new CompletableFuture<>(), deadline);
         long sweepAfterNanos;
+        boolean mayAsk;
         synchronized (this) {
             if (closed) {
                 return CompletableFuture.failedFuture(RetryLoop.clientClosed());
             }
             waiting.add(caller);
             sweepAfterNanos = nextSweepNanos(caller);
+            mayAsk = mayAsk();
         }
         planSweep(sweepAfterNanos);
-        askForWaiting();
+        if (mayAsk) {
+            askForWaiting();
+        }
         return caller.result();
+    }
+
+    /** If not, whoever ends what is in the way asks for those who wait. */
+    @GuardedBy("this")
+    private boolean mayAsk() {
+        return asked.isEmpty() && !dealingOut && !pausing && !closed;
     }
 
     private void askForWaiting() {
         TimestampCall through;
         int count = 0;
         synchronized (this) {
-            if (!asked.isEmpty() || pausing || waiting.isEmpty() || closed) {
+            if (!mayAsk() || waiting.isEmpty()) {
                 return;
             }
             asked = new ArrayList<>();
@@ -145,6 +159,7 @@ final class TimestampStream implements TimestampCall.Listener, AutoCloseable {
                 backoff = RetryLoop.newBackoff();
                 inVain = 0;
                 lastFailure = "";
+                dealingOut = true;
             } else {
                 stream = null;
             }
@@ -186,11 +201,17 @@ final class TimestampStream implements TimestampCall.Listener, AutoCloseable {
         return null;
     }
 
-    private static void dealOut(List<Caller> callers, long first) {
-        long next = first;
-        for (Caller caller : callers) {
-            caller.result().complete(new TimestampRange(next, caller.count()));
-            next += caller.count();
+    private void dealOut(List<Caller> callers, long first) {
+        try {
+            long next = first;
+            for (Caller caller : callers) {
+                caller.result().complete(new TimestampRange(next, caller.count()));
+                next += caller.count();
+            }
+        } finally {
+            synchronized (this) {
+                dealingOut = false;
+            }
         }
     }
 

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.client.AsyncTso;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
@@ -57,6 +58,32 @@ class TimestampStreamTest extends RemoteTest {
             last = other.join().last();
         }
         assertThat(placement.timestampCounts).containsExactly(1, 100);
+    }
+
+    @Test
+    void asksTogetherForAllWhoAskAgainWhenTheyAreAnswered() {
+        CountDownLatch letGo = new CountDownLatch(1);
+        placement.timestamps =
+                request -> {
+                    awaitUninterruptibly(letGo);
+                    return placement.grow(request);
+                };
+        FlareDbOptions options = FlareDbOptions.defaults().withExecutor(Runnable::run);
+        try (FlareDb direct = FlareDb.connect(placementServer.address(), options)) {
+            AsyncTso tso = direct.tso().async();
+            CompletableFuture<Long> first = tso.next();
+            await().until(() -> placement.timestampCounts.size() == 1);
+            List<CompletableFuture<Long>> twice =
+                    IntStream.range(0, 50)
+                            .mapToObj(i -> tso.next().thenCompose(timestamp -> tso.next()))
+                            .toList();
+            letGo.countDown();
+
+            assertThat(twice.stream().map(CompletableFuture::join))
+                    .isSorted()
+                    .allMatch(timestamp -> timestamp > first.join() + 50);
+        }
+        assertThat(placement.timestampCounts).containsExactly(1, 50, 50);
     }
 
     @Test
