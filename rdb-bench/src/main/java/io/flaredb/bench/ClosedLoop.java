@@ -32,21 +32,21 @@ final class ClosedLoop implements Loop {
             if (!operation.isDone()) {
                 var _ =
                         operation.whenComplete((answer, failure) -> {
-                            measurement.record(startNanos, answer, failure);
+                            measurement.record(slot, startNanos, answer, failure);
                             run(slot);
                         });
                 return;
             }
-            record(startNanos, operation);
+            record(slot, startNanos, operation);
         }
         ended.countDown();
     }
 
-    private void record(long startNanos, CompletableFuture<Answer> done) {
+    private void record(Slot slot, long startNanos, CompletableFuture<Answer> done) {
         if (done.isCompletedExceptionally()) {
-            measurement.record(startNanos, null, done.exceptionNow());
+            measurement.record(slot, startNanos, null, done.exceptionNow());
         } else {
-            measurement.record(startNanos, done.resultNow(), null);
+            measurement.record(slot, startNanos, done.resultNow(), null);
         }
     }
 

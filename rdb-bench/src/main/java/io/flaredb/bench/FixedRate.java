@@ -88,16 +88,20 @@ final class FixedRate implements Loop {
         var _ =
                 slot.begin()
                         .whenComplete((answer, failure) -> {
-                            record(startNanos, of, answer, failure);
+                            record(slot, startNanos, of, answer, failure);
                             free.add(slot);
                         });
     }
 
     /** What the warm-up sent is answered while other operations are measured: it is not one. */
     private void record(
-            long startNanos, Schedule of, @Nullable Answer answer, @Nullable Throwable failure) {
+            Slot slot,
+            long startNanos,
+            Schedule of,
+            @Nullable Answer answer,
+            @Nullable Throwable failure) {
         if (of.equals(schedule)) {
-            measurement.record(startNanos, answer, failure);
+            measurement.record(slot, startNanos, answer, failure);
         }
     }
 

@@ -6,8 +6,7 @@ import java.util.List;
 import java.util.SplittableRandom;
 
 /**
- * Runs loads on one target, one after the other. Not thread-safe; the target is the caller's to
- * close.
+ * Runs loads on one store, one after the other. Not thread-safe; targets are the caller's to close.
  */
 public final class LoadRunner {
     private static final Duration WINDOW = Duration.ofMillis(250);
@@ -16,19 +15,25 @@ public final class LoadRunner {
     /** Windows of 250 ms: two spans of three seconds are compared. */
     private static final int STEADY_SPAN = 12;
 
-    private final Target target;
+    private final List<Target> clients;
     private final DataSet set;
     private final KeySpace space;
     private final Preparation preparation;
 
+    /** With a single client. */
+    public LoadRunner(Target target, DataSet set) {
+        this(List.of(target), set);
+    }
+
     /**
+     * @param clients of one store, at least one; the operations in flight are dealt out among them
      * @param set the keys and values of all loads; what they need is written once
      */
-    public LoadRunner(Target target, DataSet set) {
-        this.target = target;
+    public LoadRunner(List<? extends Target> clients, DataSet set) {
+        this.clients = List.copyOf(clients);
         this.set = set;
         this.space = new KeySpace(set);
-        this.preparation = new Preparation(target, space, set);
+        this.preparation = new Preparation(clients.getFirst(), space, set);
     }
 
     /**
@@ -49,7 +54,7 @@ public final class LoadRunner {
         }
         progress.preparing(workload);
         preparation.prepare(workload, progress);
-        Measurement measurement = new Measurement();
+        Measurement measurement = new Measurement(clients.size());
         Loop loop = loop(options, measurement);
         loop.start();
         try {
@@ -65,7 +70,7 @@ public final class LoadRunner {
         for (int i = 0; i < options.inFlight(); i++) {
             slots.add(
                     new Slot(
-                            target,
+                            clients,
                             space,
                             options.workload(),
                             i,

@@ -7,6 +7,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.stream.LongStream;
+import java.util.stream.Stream;
 import org.HdrHistogram.Histogram;
 import org.HdrHistogram.Recorder;
 import org.jspecify.annotations.Nullable;
@@ -22,12 +23,15 @@ final class Measurement {
     private static final long LONGEST_NANOS = TimeUnit.MINUTES.toNanos(10);
     private static final int DIGITS = 3;
 
-    private final Recorder latencies = new Recorder(LONGEST_NANOS, DIGITS);
+    /** One for each client: their threads would spend more time on a shared one than on answers. */
+    private final List<Recorder> latencies;
+
     private final LongAdder conflicts = new LongAdder();
     private final LongAdder failures = new LongAdder();
     private final LongAdder late = new LongAdder();
     private final AtomicReference<@Nullable String> firstFailure = new AtomicReference<>();
     private final Histogram total = new Histogram(LONGEST_NANOS, DIGITS);
+    private final Histogram taken = new Histogram(LONGEST_NANOS, DIGITS);
     private final List<Window> windows = new ArrayList<>();
     private volatile boolean ended;
     private @Nullable Histogram recycled;
@@ -35,18 +39,24 @@ final class Measurement {
     private long windowStartNanos;
     private long windowConflicts;
 
+    Measurement(int clients) {
+        this.latencies =
+                Stream.generate(() -> new Recorder(LONGEST_NANOS, DIGITS)).limit(clients).toList();
+    }
+
     /**
+     * @param slot where the operation was
      * @param startNanos when the operation began, or ought to have
      * @param answer null: it failed
      */
-    void record(long startNanos, @Nullable Answer answer, @Nullable Throwable failure) {
+    void record(Slot slot, long startNanos, @Nullable Answer answer, @Nullable Throwable failure) {
         if (answer == Answer.DONE || answer == Answer.CONFLICT) {
             if (ended) {
                 late.increment();
             } else if (answer == Answer.CONFLICT) {
                 conflicts.increment();
             }
-            recordLatency(System.nanoTime() - startNanos);
+            latencies.get(slot.client()).recordValue(recordable(System.nanoTime() - startNanos));
         } else {
             failures.increment();
             if (firstFailure.get() == null) {
@@ -61,13 +71,13 @@ final class Measurement {
                 : Preparation.causeOf(failure).toString();
     }
 
-    private void recordLatency(long nanos) {
-        latencies.recordValue(Math.clamp(nanos, 0, LONGEST_NANOS));
+    private static long recordable(long nanos) {
+        return Math.clamp(nanos, 0, LONGEST_NANOS);
     }
 
     /** Forgets all that was recorded and begins to measure at {@code nowNanos}. */
     void begin(long nowNanos) {
-        latencies.reset();
+        latencies.forEach(Recorder::reset);
         conflicts.reset();
         failures.reset();
         firstFailure.set(null);
@@ -100,10 +110,13 @@ final class Measurement {
     }
 
     private Histogram takeLatencies() {
-        Histogram nanos = latencies.getIntervalHistogram(recycled);
-        recycled = nanos;
-        total.add(nanos);
-        return nanos;
+        taken.reset();
+        for (Recorder each : latencies) {
+            recycled = each.getIntervalHistogram(recycled, /* enforceContainingInstance= */ false);
+            taken.add(recycled);
+        }
+        total.add(taken);
+        return taken;
     }
 
     /**
@@ -121,7 +134,7 @@ final class Measurement {
         takeLatencies();
         long met = conflicts.sum();
         long answered = total.getTotalCount();
-        notSentNanos.forEach(nanos -> total.recordValue(Math.clamp(nanos, 0, LONGEST_NANOS)));
+        notSentNanos.forEach(nanos -> total.recordValue(recordable(nanos)));
         return new LoadResult(
                 options,
                 warmedUp,

@@ -1,6 +1,7 @@
 package io.flaredb.bench;
 
 import io.flaredb.bytes.Bytes;
+import java.util.List;
 import java.util.OptionalLong;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
@@ -17,6 +18,7 @@ final class Slot {
     private static final int GETS_OF_100 = 50;
     private static final int PUTS_OF_100 = 45;
 
+    private final int client;
     private final Target target;
     private final KeySpace space;
     private final Workload workload;
@@ -26,23 +28,30 @@ final class Slot {
     private final SplittableRandom random;
 
     /**
+     * @param clients among which the places are dealt out in turn
      * @param number of this place, from 0
      * @param slots how many there are
      */
     Slot(
-            Target target,
+            List<? extends Target> clients,
             KeySpace space,
             Workload workload,
             int number,
             int slots,
             SplittableRandom random) {
-        this.target = target;
+        this.client = number % clients.size();
+        this.target = clients.get(client);
         this.space = space;
         this.workload = workload;
         this.number = number;
         this.slots = slots;
         this.ownKeys = (space.keys() - number + slots - 1) / slots;
         this.random = random;
+    }
+
+    /** Which of the clients its operations go through, from 0. */
+    int client() {
+        return client;
     }
 
     /** Begins the next operation. Throws nothing. */

@@ -4,9 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -24,14 +26,14 @@ class ClosedLoopTest {
                     new WarmUp(Duration.ZERO, Duration.ZERO),
                     Duration.ofSeconds(1));
 
-    private final HeldTarget target = new HeldTarget();
-    private final Measurement measurement = new Measurement();
+    private final List<HeldTarget> clients = List.of(new HeldTarget(), new HeldTarget());
+    private final Measurement measurement = new Measurement(clients.size());
     private final ClosedLoop loop =
             new ClosedLoop(
                     IntStream.range(0, IN_FLIGHT)
                             .mapToObj(i ->
                                     new Slot(
-                                            target,
+                                            clients,
                                             KEYS,
                                             Workload.PUT,
                                             i,
@@ -42,7 +44,7 @@ class ClosedLoopTest {
 
     @Test
     void anOutageThatLastsUntilTheEndIsCounted() throws Exception {
-        LoadResult result = resultOfWhatEndsLate(target::fail);
+        LoadResult result = resultOfWhatEndsLate(HeldTarget::fail);
 
         assertThat(result.failures()).isEqualTo(IN_FLIGHT);
         assertThat(result.firstFailure()).contains("an outage");
@@ -51,26 +53,38 @@ class ClosedLoopTest {
 
     @Test
     void aLateAnswerIsPartOfTheLatenciesAndNotOfTheThroughput() throws Exception {
-        LoadResult result = resultOfWhatEndsLate(target::release);
+        LoadResult result = resultOfWhatEndsLate(HeldTarget::release);
 
         assertThat(result.operations()).isZero();
         assertThat(result.late()).isEqualTo(IN_FLIGHT);
         assertThat(result.latencies().max()).isPositive();
     }
 
+    @Test
+    void dealsOperationsOutAmongClientsAndHasTheLatenciesOfAll() throws Exception {
+        LoadResult result = resultOfWhatEndsLate(HeldTarget::release);
+
+        assertThat(clients).extracting(HeldTarget::begun).containsExactly(2, 1);
+        assertThat(result.operations() + result.late()).isEqualTo(IN_FLIGHT);
+    }
+
     /** All operations are under way when the loop is told to end. */
-    private LoadResult resultOfWhatEndsLate(Runnable lateEnd) throws Exception {
+    private LoadResult resultOfWhatEndsLate(Consumer<HeldTarget> lateEnd) throws Exception {
         loop.start();
-        await().atMost(DEADLINE).until(() -> target.begun() == IN_FLIGHT);
+        await().atMost(DEADLINE).until(() -> begun() == IN_FLIGHT);
         loop.measure(System.nanoTime());
         CompletableFuture<Void> end = CompletableFuture.runAsync(this::end);
         await().atMost(DEADLINE).until(loop::isOver);
-        lateEnd.run();
+        clients.forEach(lateEnd);
         end.get(DEADLINE.toSeconds(), TimeUnit.SECONDS);
 
-        assertThat(target.begun()).isEqualTo(IN_FLIGHT);
+        assertThat(begun()).isEqualTo(IN_FLIGHT);
         return measurement.result(
                 OPTIONS, Duration.ZERO, true, Duration.ofSeconds(1), loop.notSentNanos());
+    }
+
+    private int begun() {
+        return clients.stream().mapToInt(HeldTarget::begun).sum();
     }
 
     private void end() {

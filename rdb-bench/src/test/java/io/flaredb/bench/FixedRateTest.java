@@ -25,7 +25,7 @@ class FixedRateTest {
                     Duration.ofSeconds(1));
 
     private final HeldTarget target = new HeldTarget();
-    private final Measurement measurement = new Measurement();
+    private final Measurement measurement = new Measurement(1);
 
     // Each measures before it starts, so that no warm-up takes the places.
 
@@ -112,7 +112,7 @@ class FixedRateTest {
                 IntStream.range(0, inFlight)
                         .mapToObj(i ->
                                 new Slot(
-                                        target,
+                                        List.of(target),
                                         KEYS,
                                         Workload.PUT,
                                         i,

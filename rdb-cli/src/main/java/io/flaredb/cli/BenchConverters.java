@@ -19,6 +19,12 @@ final class BenchConverters {
         }
     }
 
+    static final class Clients extends Converters.Count {
+        Clients() {
+            super(64);
+        }
+    }
+
     static final class Seconds extends Converters.Count {
         Seconds() {
             super(86_400);

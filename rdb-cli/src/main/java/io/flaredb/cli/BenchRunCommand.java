@@ -57,6 +57,16 @@ final class BenchRunCommand extends ClientCommand {
     @Mixin private BenchLoadOptions load;
 
     @Option(
+            names = "--clients",
+            paramLabel = "N",
+            defaultValue = "1",
+            converter = BenchConverters.Clients.class,
+            description =
+                    "Deal the operations in flight out among so many clients, each with connections"
+                            + " and threads of its own, 1 to 64. Default: 1.")
+    private int clients;
+
+    @Option(
             names = "--rate",
             paramLabel = "N",
             converter = BenchConverters.Rate.class,
@@ -136,18 +146,31 @@ final class BenchRunCommand extends ClientCommand {
                             .formatted(mostInFlight, keyCount));
         }
         db.raw().get(Bytes.utf8("bench-0000000000")); // says at once if nobody answers
-        Target target = new FlareDbTarget(db);
         DataSet set = new DataSet(keyCount, contendedKeys, load.valueBytes(), SEED);
+        List<Target> targets = new ArrayList<>(List.of(new FlareDbTarget(db)));
+        try {
+            while (targets.size() < clients) {
+                targets.add(new FlareDbTarget(connect()));
+            }
+            measure(targets, set, warmUp, output);
+        } finally {
+            targets.forEach(Target::close);
+        }
+        return ExitCode.DONE;
+    }
+
+    private void measure(List<Target> targets, DataSet set, WarmUp warmUp, Output output) {
+        String name = targets.getFirst().name();
         Instant started = Instant.now();
         List<LoadResult> results = new ArrayList<>();
         try (var _ = EndOnSignal.ofThisThread()) {
             try {
-                runAll(new LoadRunner(target, set), warmUp, results);
+                runAll(new LoadRunner(targets, set), warmUp, results);
             } finally {
                 // Also if the cluster fails in the middle: what was measured until then holds.
                 if (!results.isEmpty()) {
                     report(
-                            new Report(started, target.name(), Machine.here(), set, results),
+                            new Report(started, name, clients, Machine.here(), set, results),
                             output);
                 }
             }
@@ -156,7 +179,6 @@ final class BenchRunCommand extends ClientCommand {
             throw new CommandException(ExitCode.FAILED, "interrupted");
         }
         BenchProgress.requireSuccess(results);
-        return ExitCode.DONE;
     }
 
     private void runAll(LoadRunner runner, WarmUp warmUp, List<LoadResult> results)

@@ -25,12 +25,16 @@ abstract class ClientCommand implements Callable<Integer> {
         if (defaultTimeout().compareTo(ClientOptions.DEFAULT_TIMEOUT) > 0) {
             requireCluster();
         }
-        Duration limit = options.timeout(defaultTimeout());
-        try (FlareDb db = ClientOptions.connect(pd.address(), limit, executor())) {
+        try (FlareDb db = connect()) {
             ExitCode exitCode = run(db, output);
             output.finish();
             return exitCode.number();
         }
+    }
+
+    /** A client as the options ask for it; the caller's to close. */
+    final FlareDb connect() {
+        return ClientOptions.connect(pd.address(), options.timeout(defaultTimeout()), executor());
     }
 
     /** What takes long with a cluster must not take as long to find out that there is none. */

@@ -133,6 +133,7 @@ bench run --warm-up 5s --warm-up-limit 4s | --warm-up-limit is 4000 ms: at least
 bench run --value-size 0               | '--value-size': '0' is not a whole number, 1 to 4194304
 bench run --keys 100000001             | '--keys': '100000001' is not a whole number, 1 to 100000000
 bench run --contended-keys 0           | '--contended-keys': '0' is not a whole number, 1 to 999999
+bench run --clients 65                 | '--clients': '65' is not a whole number, 1 to 64
 bench run --rate 0                     | '--rate': '0' is not a whole number, 1 to 10000000
 bench run --runs 101                   | '--runs': '101' is not a whole number, 1 to 100
 bench run --json /no/such/file         | --json: cannot write /no/such/file: there is no folder /no/such

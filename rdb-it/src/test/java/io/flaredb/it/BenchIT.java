@@ -63,6 +63,7 @@ class BenchIT {
                                 "run",
                                 "--workload=" + String.join(",", WORKLOADS),
                                 "--in-flight=8",
+                                "--clients=3",
                                 "--seconds=1",
                                 "--warm-up=100ms",
                                 "--warm-up-limit=200ms",
@@ -78,6 +79,7 @@ class BenchIT {
             assertThat(lines.get(i + 1)).startsWith(WORKLOADS.get(i) + " ");
         }
         JsonObject report = JsonParser.parseString(Files.readString(json)).getAsJsonObject();
+        assertThat(report.get("clients").getAsInt()).isEqualTo(3);
         assertThat(report.getAsJsonArray("results")).hasSize(WORKLOADS.size());
         for (JsonElement each : report.getAsJsonArray("results")) {
             JsonObject result = each.getAsJsonObject();

@@ -43,6 +43,7 @@ public final class JsonReport {
         json.addProperty("schema", SCHEMA);
         json.addProperty("started", report.started().toString());
         json.addProperty("target", report.target());
+        json.addProperty("clients", report.clients());
         json.add("machine", of(report.machine()));
         json.add("data", of(report.set()));
         JsonArray results = new JsonArray();

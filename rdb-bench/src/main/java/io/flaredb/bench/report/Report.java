@@ -14,10 +14,16 @@ import java.util.Map;
  *
  * @param started when the run began
  * @param target its {@link io.flaredb.bench.Target#name()}
+ * @param clients how many the operations in flight were dealt out among
  * @param results in the order in which they ran; where a load ran several times, each time
  */
 public record Report(
-        Instant started, String target, Machine machine, DataSet set, List<LoadResult> results) {
+        Instant started,
+        String target,
+        int clients,
+        Machine machine,
+        DataSet set,
+        List<LoadResult> results) {
     public Report {
         results = List.copyOf(results);
     }

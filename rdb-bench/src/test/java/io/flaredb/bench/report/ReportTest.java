@@ -29,6 +29,7 @@ class ReportTest {
             new Report(
                     Instant.EPOCH,
                     "flaredb",
+                    3,
                     Machine.here(),
                     new DataSet(1_000, 16, 128, 1),
                     List.of(
@@ -173,7 +174,12 @@ class ReportTest {
         Path file = folder.resolve("report.png");
         PlotReport.write(
                 new Report(
-                        Instant.EPOCH, "flaredb", REPORT.machine(), REPORT.set(), List.of(nothing)),
+                        Instant.EPOCH,
+                        "flaredb",
+                        REPORT.clients(),
+                        REPORT.machine(),
+                        REPORT.set(),
+                        List.of(nothing)),
                 file);
 
         assertThat(ImageIO.read(file.toFile())).isNotNull();
