@@ -68,6 +68,7 @@ class OlderSurroundingsIT {
             List<String> command =
                     List.of(
                             java,
+                            Installation.QUICKLY_COMPILED,
                             "-Djava.util.concurrent.ForkJoinPool.common.parallelism=0",
                             "-cp",
                             classPath,

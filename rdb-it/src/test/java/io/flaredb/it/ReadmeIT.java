@@ -67,13 +67,7 @@ class ReadmeIT {
             Files.writeString(
                     source, blocks.get(program).text().replace(DEFAULT_PD, cluster.pdAddress()));
             Finished finished =
-                    FlareProcess.start(
-                                    List.of(
-                                            Installation.java(),
-                                            "-cp",
-                                            System.getProperty("java.class.path"),
-                                            source.toString()),
-                                    Map.of())
+                    FlareProcess.start(Installation.program(source.toString()), Map.of())
                             .awaitExit();
             assertThat(finished.stdout()).as(finished.toString()).isEqualToIgnoringNewLines(shown);
         }

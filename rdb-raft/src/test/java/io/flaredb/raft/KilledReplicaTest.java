@@ -47,6 +47,7 @@ class KilledReplicaTest {
                                                 .toString(),
                                         "--enable-native-access=ALL-UNNAMED",
                                         "-Xmx256m",
+                                        "-XX:TieredStopAtLevel=1", // it lives for seconds
                                         // RocksDB unpacks its library there; a killed process
                                         // leaves it.
                                         "-Djava.io.tmpdir=" + dir,

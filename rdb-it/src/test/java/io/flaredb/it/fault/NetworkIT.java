@@ -27,13 +27,7 @@ class NetworkIT {
     void aClusterGetsOverAllKindsOfCuts() {
         Network.missing().ifPresent(Needs::missing);
         List<String> command = new ArrayList<>(Network.launcher());
-        command.addAll(
-                List.of(
-                        Installation.java(),
-                        "-cp",
-                        System.getProperty("java.class.path"),
-                        NetworkTrial.class.getName(),
-                        folder.toString()));
+        command.addAll(Installation.program(NetworkTrial.class.getName(), folder.toString()));
         try (FlareProcess trial = FlareProcess.start(command, Map.of())) {
             await("end of the trial").atMost(TRIAL_DEADLINE).until(() -> !trial.isAlive());
             Finished finished = trial.awaitExit();

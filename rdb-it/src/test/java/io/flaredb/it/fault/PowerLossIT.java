@@ -126,12 +126,7 @@ class PowerLossIT {
         Files.createDirectories(data());
         List<String> command =
                 new ArrayList<>(
-                        List.of(
-                                Installation.java(),
-                                "-cp",
-                                System.getProperty("java.class.path"),
-                                InPlaceWrites.class.getName(),
-                                file().toString()));
+                        Installation.program(InPlaceWrites.class.getName(), file().toString()));
         command.addAll(List.of(steps));
         Finished writer = FlareProcess.start(command, watch().environment()).awaitExit();
         assertThat(writer.exitCode()).as(writer.stderr()).isZero();
@@ -145,11 +140,8 @@ class PowerLossIT {
     /** Returns how many puts were done before the process was killed. */
     private int putUntilKilled(boolean sync) {
         List<String> command =
-                List.of(
-                        Installation.java(),
+                Installation.program(
                         "--enable-native-access=ALL-UNNAMED",
-                        "-cp",
-                        System.getProperty("java.class.path"),
                         SyncedPuts.class.getName(),
                         folder.resolve("db").toString(),
                         Boolean.toString(sync));

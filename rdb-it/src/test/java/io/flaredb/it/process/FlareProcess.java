@@ -27,8 +27,10 @@ public final class FlareProcess implements AutoCloseable {
     /** Generous, for a busy machine; nothing waits that long unless it has failed. */
     public static final Duration DEADLINE = Duration.ofMinutes(3);
 
-    /** Options for Java in each FlareDB under test, where a test gives none. */
-    static final String JAVA_OPTIONS = System.getProperty("flaredb.it.javaOptions", "");
+    static final String JAVA_OPTIONS_PROPERTY = "flaredb.it.javaOptions";
+
+    /** Options for Java in each FlareDB under test, before those that a test gives. */
+    static final String JAVA_OPTIONS = System.getProperty(JAVA_OPTIONS_PROPERTY, "");
 
     /** Java tells on stderr that it takes them. */
     private static final Set<String> OPTIONS_OF_JAVA =
@@ -62,8 +64,9 @@ public final class FlareProcess implements AutoCloseable {
                 .keySet()
                 .removeIf(name -> name.startsWith("FLAREDB_") || OPTIONS_OF_JAVA.contains(name));
         builder.environment().put("FLAREDB_JAVA_HOME", Installation.javaHome().toString());
-        builder.environment().put(Place.JAVA_OPTS, JAVA_OPTIONS);
         builder.environment().putAll(environment);
+        builder.environment()
+                .merge(Place.JAVA_OPTS, JAVA_OPTIONS, (given, ofAll) -> ofAll + " " + given);
         try {
             Process process = builder.start();
             RUNNING.add(process);

@@ -7,6 +7,9 @@ import java.util.List;
 
 /** The FlareDB under test: this source tree and the command built in it. */
 public final class Installation {
+    /** Java's option for a program that ends before better compiled code would pay. */
+    public static final String QUICKLY_COMPILED = "-XX:TieredStopAtLevel=1";
+
     private Installation() {}
 
     /** The root of the source tree. */
@@ -32,6 +35,28 @@ public final class Installation {
         }
         List<String> command = new ArrayList<>();
         command.add(root().resolve("bin/flaredb").toString());
+        command.addAll(List.of(arguments));
+        return command;
+    }
+
+    /**
+     * The command of a short Java program that has this test's classes, and starts FlareDB as this
+     * test would.
+     *
+     * @param arguments Java's options, a class or a source file, and its arguments
+     */
+    public static List<String> program(String... arguments) {
+        List<String> command =
+                new ArrayList<>(
+                        List.of(
+                                java(),
+                                QUICKLY_COMPILED,
+                                "-D"
+                                        + FlareProcess.JAVA_OPTIONS_PROPERTY
+                                        + "="
+                                        + FlareProcess.JAVA_OPTIONS,
+                                "-cp",
+                                System.getProperty("java.class.path")));
         command.addAll(List.of(arguments));
         return command;
     }

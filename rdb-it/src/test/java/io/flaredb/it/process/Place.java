@@ -25,7 +25,7 @@ public record Place(
 
     /** Several processes run at once, so none may take what Java would give to one. */
     private static final Map<String, String> EVERYWHERE =
-            Map.of(JAVA_OPTS, "-Xmx512m " + FlareProcess.JAVA_OPTIONS, "FLAREDB_LOG_LEVEL", "info");
+            Map.of(JAVA_OPTS, "-Xmx512m", "FLAREDB_LOG_LEVEL", "info");
 
     public Place {
         commandPrefix = List.copyOf(commandPrefix);

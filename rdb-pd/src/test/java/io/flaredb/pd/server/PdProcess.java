@@ -27,6 +27,7 @@ final class PdProcess implements AutoCloseable {
                                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                                 "--enable-native-access=ALL-UNNAMED",
                                 "-Xmx256m",
+                                "-XX:TieredStopAtLevel=1", // it lives for seconds
                                 // RocksDB unpacks its library there; a killed process leaves it.
                                 "-Djava.io.tmpdir=" + folder,
                                 "-cp",
