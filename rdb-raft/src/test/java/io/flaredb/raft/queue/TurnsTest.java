@@ -183,14 +183,14 @@ class TurnsTest {
         Queue<String> seen = new ConcurrentLinkedQueue<>();
         Runnable a =
                 () -> {
-                    QueueThreads.putOff(() -> seen.add("put off"));
+                    putOff("put off", seen);
                     seen.add("a");
                 };
         Runnable log =
                 () -> {
                     QueueThreads.runNextLog();
                     seen.add("log");
-                    QueueThreads.putOff(() -> seen.add("put off by log"));
+                    putOff("put off by log", seen);
                 };
         List<TestQueue> queues =
                 List.of(
@@ -201,6 +201,13 @@ class TurnsTest {
         new Turns(1).execute(() -> queues.forEach(QueueThreads::run));
         awaitThat(() -> seen.size() == 6);
         return List.copyOf(seen);
+    }
+
+    /** A queue that was given to another thread runs in no turn, and can put nothing off. */
+    private static void putOff(String what, Queue<String> seen) {
+        if (!QueueThreads.putOff(() -> seen.add(what))) {
+            seen.add("not " + what);
+        }
     }
 
     @Test
