@@ -53,9 +53,12 @@
     <!-- What a module adds to Error Prone's flags. -->
     <errorprone.flags />
 
+    <!-- Warnings of what we do on purpose, and often; see docs/decisions. -->
+    <errorprone.off>-Xep:FutureReturnValueIgnored:OFF -Xep:ReferenceEquality:OFF -Xep:EnumOrdinal:OFF -Xep:ArrayRecordComponent:OFF -Xep:AddressSelection:OFF -Xep:StringSplitter:OFF</errorprone.off>
+
     <!-- What the compiler looks for besides errors, for half of its time. Empty where FlareDB is only
          built to be used, see bin/flaredb. -->
-    <flaredb.checks>-Xplugin:ErrorProne -XepExcludedPaths:.*/target/generated-(test-)?sources/.* -XepDisableWarningsInGeneratedCode -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -XepOpt:NullAway:JSpecifyMode=true ${errorprone.flags}</flaredb.checks>
+    <flaredb.checks>-Xplugin:ErrorProne -XepExcludedPaths:.*/target/generated-(test-)?sources/.* -XepDisableWarningsInGeneratedCode -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -XepOpt:NullAway:JSpecifyMode=true ${errorprone.off} ${errorprone.flags}</flaredb.checks>
 
     <!-- Flags of every JVM that runs FlareDB or its tests: RocksDB and Netty load native code. -->
     <flaredb.jvm.flags>--enable-native-access=ALL-UNNAMED</flaredb.jvm.flags>
@@ -395,7 +398,7 @@
             <showWarnings>true</showWarnings>
             <parameters>true</parameters>
             <compilerArgs>
-              <arg>-Xlint:all,-processing,-serial,-classfile,-options,-requires-automatic</arg>
+              <arg>-Xlint:all,-processing,-serial,-classfile,-options,-requires-automatic,-try</arg>
               <arg>-XDcompilePolicy=simple</arg>
               <arg>--should-stop=ifError=FLOW</arg>
               <arg>-XDaddTypeAnnotationsToSymbol=true</arg>

@@ -18,9 +18,13 @@ import picocli.CommandLine.Spec;
 abstract class CommandGroup implements Runnable {
     @Spec private CommandSpec spec;
 
-    @Mixin private ClientOptions options;
+    @SuppressWarnings("UnusedVariable") // picocli reads it
+    @Mixin
+    private ClientOptions options;
 
-    @Mixin private PdOption pd;
+    @SuppressWarnings("UnusedVariable") // picocli reads it
+    @Mixin
+    private PdOption pd;
 
     @Override
     public final void run() {

@@ -114,7 +114,7 @@ final class Converters {
     }
 
     /** A number of bytes with a unit, {@code 256MiB}. */
-    private abstract static class Size implements ITypeConverter<Long> {
+    abstract static class Size implements ITypeConverter<Long> {
         private static final Pattern SIZE = Pattern.compile("([0-9]{1,10})([KMG])iB");
 
         private final long min;

@@ -174,7 +174,7 @@ final class Daemon {
             }
         }
         try {
-            var unused = closed.await(HANGING_START_LIMIT.toSeconds(), TimeUnit.SECONDS);
+            closed.await(HANGING_START_LIMIT.toSeconds(), TimeUnit.SECONDS);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

@@ -46,6 +46,7 @@ final class FlaredbCommand extends CommandGroup {
             scope = ScopeType.INHERIT,
             order = 200,
             description = "Show this help.")
+    @SuppressWarnings("UnusedVariable") // picocli reads it
     private boolean help;
 
     @Option(
@@ -53,6 +54,7 @@ final class FlaredbCommand extends CommandGroup {
             versionHelp = true,
             order = 201,
             description = "Show the version.")
+    @SuppressWarnings("UnusedVariable") // picocli reads it
     private boolean version;
 
     FlaredbCommand(Terminal terminal) {

@@ -19,6 +19,7 @@ enum LogLevel {
 
     static final String VARIABLE = "FLAREDB_LOG_LEVEL";
 
+    @SuppressWarnings("ImmutableEnumChecker") // a Level does not change
     private final Level level;
 
     LogLevel(Level level) {

@@ -22,6 +22,8 @@ final class Failures {
     private Failures() {}
 
     /**
+     * What it means that a read has failed.
+     *
      * @return a {@link RetryableException} or what the caller of the API gets
      */
     static RuntimeException ofRead(Throwable failure) {

@@ -3,6 +3,8 @@ package com.lmax.disruptor;
 /** Takes a queue's events, one at a time, in their order. */
 public interface EventHandler<T> {
     /**
+     * Takes the next event.
+     *
      * @param endOfBatch nothing else was waiting when the batch began that this event is the last
      *     of
      */

@@ -26,6 +26,8 @@ final class Transfers {
     }
 
     /**
+     * Begins to hand the lead over.
+     *
      * @param term that this replica leads in
      * @param asking asks for it; null: it is under way, else why not
      * @return done when the other leads
@@ -67,6 +69,7 @@ final class Transfers {
     }
 
     /** Ends those that have come to something, and all if the replica has failed. */
+    @SuppressWarnings("ModifyCollectionInEnhancedForLoop") // copied on write
     void see(GroupState next) {
         Peer leader = next.leader();
         if (leader == null && next.role() != GroupState.Role.FAILED) {

@@ -36,6 +36,7 @@ final class PutMachine implements StateMachine<Long> {
     }
 
     @Override
+    @SuppressWarnings("LockNotBeforeTry") // it only waits for the lock
     public List<Long> apply(List<Entry> entries) {
         List<Long> indexes = new ArrayList<>();
         applying.lock();

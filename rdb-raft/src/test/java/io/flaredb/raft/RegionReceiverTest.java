@@ -137,6 +137,7 @@ class RegionReceiverTest {
 
     /** The library takes it for a format. */
     @Test
+    @SuppressWarnings("OrphanedFormatString") // which is the point
     void saysWhyItFailedWithAPercentSign() {
         receiver.onError(new IOException("no room in /srv/my%20data"));
         assertThat(String.format(receiver.getErrorMsg())).isEqualTo("no room in /srv/my%20data");

@@ -154,7 +154,7 @@ final class TestCluster implements AutoCloseable {
         });
     }
 
-    /** Puts {@code prefix0} to {@code prefixN-1}, many at a time, and waits for all. */
+    /** Puts so many keys, numbered from 0 behind a prefix, many at a time; waits for all. */
     void putMany(String prefix, int count, String value) {
         RaftGroup<Long> leader = leader();
         List<CompletableFuture<Long>> window = new ArrayList<>();

@@ -17,6 +17,8 @@ public final class UuidBytes {
     }
 
     /**
+     * The UUID that {@link #encode} made these bytes of.
+     *
      * @param bytes 16 of them
      */
     public static UUID decode(byte[] bytes) {

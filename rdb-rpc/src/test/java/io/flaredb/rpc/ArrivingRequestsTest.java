@@ -43,7 +43,7 @@ class ArrivingRequestsTest {
                         Duration.ofSeconds(10),
                         new EventLoops(),
                         Duration.ofSeconds(10),
-                        ROOM * (LARGE.getSerializedSize() + 100));
+                        ROOM * (LARGE.getSerializedSize() + 100L));
         client =
                 NettyChannelBuilder.forAddress("127.0.0.1", server.address().port())
                         .usePlaintext()

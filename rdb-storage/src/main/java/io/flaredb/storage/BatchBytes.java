@@ -42,7 +42,7 @@ final class BatchBytes {
     static byte[] of(PackedRecords records, int[] places, Map<ColumnFamily, Integer> ids) {
         BatchBytes batch = new BatchBytes(size(records, places, ids));
         for (int i = 0; i < Integer.BYTES; i++) {
-            batch.bytes[COUNT_AT + i] = (byte) (places.length >>> i * Byte.SIZE);
+            batch.bytes[COUNT_AT + i] = (byte) (places.length >>> (i * Byte.SIZE));
         }
         for (int place : places) {
             batch.add(records, place, id(records.family(place), ids));

@@ -26,7 +26,7 @@ final class FreeSpace {
         this.folder = folder;
         // Every column family may have a full write buffer to flush, and a log as long beside it;
         // so may the regions' logs, which are cut only below what is flushed.
-        long forBuffers = 2 * (ColumnFamily.values().length + 1) * options.writeBufferBytes();
+        long forBuffers = 2L * (ColumnFamily.values().length + 1) * options.writeBufferBytes();
         this.neededBytes = Math.min(forBuffers, folder.diskBytes() / SPARE_FRACTION);
         this.last = new Look(System.nanoTime(), folder.freeBytes());
     }

@@ -43,7 +43,7 @@ final class KeyOrder {
         for (int i = 0; i < count; i++) {
             // The sort takes the numbers for signed ones.
             long word = wordAt(places[from + i], shared) ^ Long.MIN_VALUE;
-            order[i] = word & ~numbers | i;
+            order[i] = (word & ~numbers) | i;
         }
         Arrays.sort(order);
         int[] unsorted = Arrays.copyOfRange(places, from, to);

@@ -121,7 +121,10 @@ record LogRecord(Kind kind, int payloadBytes, long syncedTo, long region, long i
                 .putLong(index)
                 .flip();
         crc.reset();
-        crc.update(out.array(), PAYLOAD_CHECKSUM_AT, HEAD_BYTES - PAYLOAD_CHECKSUM_AT);
+        crc.update(
+                out.array(),
+                out.arrayOffset() + PAYLOAD_CHECKSUM_AT,
+                HEAD_BYTES - PAYLOAD_CHECKSUM_AT);
         out.putInt(0, masked(crc, position));
     }
 

@@ -15,6 +15,7 @@ final class NativeLibrary {
      * Loaded on a thread of its own: RocksDB asks another process which C library there is, and
      * whoever is interrupted while he waits for that would never know.
      */
+    @SuppressWarnings("StaticAssignmentOfThrowable") // it is loaded once, so it fails once
     private static final @Nullable Throwable PROBLEM =
             CompletableFuture.supplyAsync(
                             Loading::problem,

@@ -47,7 +47,10 @@ final class RecordCache implements AutoCloseable {
     private final MemorySegment memory;
     private final RecordSlots slots;
     private final AtomicLong replacements = new AtomicLong(); // how often records were replaced
-    private long fetched; // or the compiler would leave out what fetches
+
+    @SuppressWarnings("UnusedVariable") // or the compiler would leave out what fetches
+    private long fetched;
+
     private volatile boolean used; // whether anything was ever kept
     private volatile boolean closed;
 
@@ -251,6 +254,7 @@ final class RecordCache implements AutoCloseable {
     }
 
     /** Never waits for long: between this and the unlocking there is nothing but a copy. */
+    @SuppressWarnings("ThreadPriorityCheck") // it yields only after it has spun in vain
     private long lock(long set) {
         for (int spins = 0; ; spins++) {
             long state = state(set);

@@ -30,7 +30,7 @@ final class RecordHash {
         }
         long rest = 0;
         for (; at < key.length; at++) {
-            rest = rest << Byte.SIZE | key[at] & 0xff;
+            rest = (rest << Byte.SIZE) | (key[at] & 0xff);
         }
         return finish(mix(hash ^ rest));
     }

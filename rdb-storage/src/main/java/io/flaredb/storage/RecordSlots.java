@@ -54,7 +54,7 @@ final class RecordSlots {
     }
 
     long setOf(long hash) {
-        return (hash >>> Integer.SIZE) * sets >>> Integer.SIZE << SET_SHIFT;
+        return (((hash >>> Integer.SIZE) * sets) >>> Integer.SIZE) << SET_SHIFT;
     }
 
     /** The index of the key's slot. */
@@ -163,7 +163,7 @@ final class RecordSlots {
     }
 
     private static long header(ColumnFamily family, int keyLength, int valueLength) {
-        return (long) family.ordinal() << 2 * Short.SIZE
+        return ((long) family.ordinal() << (2 * Short.SIZE))
                 | (long) keyLength << Short.SIZE
                 | valueLength;
     }

@@ -39,7 +39,9 @@ final class RecordTable {
 
     // Of who adds.
     private int keys;
-    private int fetched; // or the compiler would leave out what fetches
+
+    @SuppressWarnings("UnusedVariable") // or the compiler would leave out what fetches
+    private int fetched;
 
     /**
      * @param expectedKeys for so many there is room from the start

@@ -302,10 +302,10 @@ final class SegmentedLog implements AutoCloseable {
      */
     private void moveFromOldest() throws IOException {
         long needed = segments.all().stream().mapToLong(LogSegment::neededBytes).sum();
-        long end = segments.newest().end() + segmentBytes / 4;
+        long end = (long) segments.newest().end() + segmentBytes / 4;
         int read = 0;
         for (LogSegment from : segments.all()) {
-            long old = segments.newest().number() - from.number();
+            long old = (long) segments.newest().number() - from.number();
             if (old * segmentBytes <= 2 * needed
                     || segments.newest().end() >= end
                     || read == MOST_READ) {

@@ -178,10 +178,9 @@ final class Channels implements AutoCloseable {
         Deadline deadline = Deadline.after(CLOSE_TIMEOUT);
         try {
             for (Connection connection : connections.values()) {
-                var unused =
-                        connection
-                                .channel()
-                                .awaitTermination(deadline.remainingNanos(), TimeUnit.NANOSECONDS);
+                connection
+                        .channel()
+                        .awaitTermination(deadline.remainingNanos(), TimeUnit.NANOSECONDS);
             }
         } catch (InterruptedException e) { // calls have ended; only sockets may be left
             Thread.currentThread().interrupt();

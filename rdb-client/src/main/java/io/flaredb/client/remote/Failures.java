@@ -11,6 +11,8 @@ final class Failures {
     private Failures() {}
 
     /**
+     * What it means that the call of a read has failed.
+     *
      * @param peer whom the call went to, for the message
      * @return a {@link RetryableException} or what the caller of the API gets
      */

@@ -213,9 +213,8 @@ final class Router {
             return; // many operations fail together
         }
         refusal = null; // of another time: it is asked again now
-        var unused =
-                lookUp(route.range().startInclusive(), Deadline.after(LOOK_UP_TIMEOUT))
-                        .exceptionally(notNow -> route);
+        lookUp(route.range().startInclusive(), Deadline.after(LOOK_UP_TIMEOUT))
+                .exceptionally(notNow -> route);
     }
 
     private Route learn(RegionRoute answer) {

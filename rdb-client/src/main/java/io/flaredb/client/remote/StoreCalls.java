@@ -116,7 +116,7 @@ final class StoreCalls {
                 }
                 if (isPart) {
                     Runnable forget = timer.after(patienceNanos, () -> patienceIsOver(call));
-                    var unused = call.result().whenComplete((answer, error) -> forget.run());
+                    call.result().whenComplete((answer, error) -> forget.run());
                 }
             } catch (Error e) { // there is no memory for that, say
                 attempts.mayHaveBeenSent();

@@ -61,10 +61,13 @@ public final class RetryLoop implements AutoCloseable {
     }
 
     /** The failure of an attempt that is not the last any more. */
+    @SuppressWarnings("StaticAssignmentOfThrowable") // a signal that no caller sees
     public static final RetryableException OVERTAKEN =
             new RetryableException("the next attempt has begun");
 
     /**
+     * Makes attempts until one ends the operation, or the deadline does.
+     *
      * @param attempt fails with a {@link RetryableException} where it may be repeated
      */
     public <A> CompletableFuture<A> run(Deadline deadline, Supplier<CompletableFuture<A>> attempt) {
@@ -140,7 +143,7 @@ public final class RetryLoop implements AutoCloseable {
 
         @Override
         public void whenOver(Runnable action) {
-            var unused = result.whenComplete((answer, error) -> action.run());
+            result.whenComplete((answer, error) -> action.run());
         }
 
         private void ended(A answer, @Nullable Throwable error) {

@@ -235,7 +235,7 @@ class CommandQueueTest {
         loop.execute(() -> waitFor(go));
         CompletableFuture<CompletableFuture<?>> sent = new CompletableFuture<>();
         loop.addShutdownHook(() -> sent.complete(put("a", LONG_NANOS)));
-        var unused = loop.shutdownGracefully(0, 1, TimeUnit.SECONDS);
+        loop.shutdownGracefully(0, 1, TimeUnit.SECONDS);
 
         go.countDown();
 

@@ -46,12 +46,11 @@ class LargeRequestsTest {
         assertThat(requests.enter(32 * MIB)).isDone();
         AtomicInteger ended = new AtomicInteger();
         for (int i = 0; i < 100_000; i++) {
-            var unused =
-                    requests.enter(32 * MIB)
-                            .thenRun(() -> {
-                                ended.incrementAndGet();
-                                requests.leave(32 * MIB);
-                            });
+            requests.enter(32 * MIB)
+                    .thenRun(() -> {
+                        ended.incrementAndGet();
+                        requests.leave(32 * MIB);
+                    });
         }
         requests.leave(32 * MIB);
         assertThat(ended).hasValue(100_000);

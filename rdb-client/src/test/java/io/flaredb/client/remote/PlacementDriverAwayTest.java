@@ -1,5 +1,6 @@
 package io.flaredb.client.remote;
 
+import static java.nio.charset.StandardCharsets.US_ASCII;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -72,7 +73,7 @@ class PlacementDriverAwayTest extends RemoteTest {
     private static void talkGarbage(ServerSocket listening) {
         while (!listening.isClosed()) {
             try (Socket socket = listening.accept()) {
-                socket.getOutputStream().write("SSH-2.0-OpenSSH_9.2\r\n".getBytes());
+                socket.getOutputStream().write("SSH-2.0-OpenSSH_9.2\r\n".getBytes(US_ASCII));
             } catch (IOException e) {
                 // either side has hung up
             }

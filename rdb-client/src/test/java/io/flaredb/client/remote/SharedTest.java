@@ -17,7 +17,7 @@ class SharedTest {
         List<Integer> told = new ArrayList<>();
         for (int i = 0; i < 4; i++) {
             int who = i;
-            var unused = shared.join(() -> underWay).thenRun(() -> told.add(who));
+            shared.join(() -> underWay).thenRun(() -> told.add(who));
         }
 
         underWay.complete("done");

@@ -71,7 +71,8 @@ class UpdateTest extends RemoteTest {
         assertThat(db.cas().get(KEY))
                 .contains(
                         new VersionedValue(
-                                threads * each, Bytes.utf8(Integer.toString(threads * each))));
+                                (long) threads * each,
+                                Bytes.utf8(Integer.toString(threads * each))));
     }
 
     @Test

@@ -154,7 +154,7 @@ class CrashPointIT {
         int behind = (Replicas.leader(cluster, db, Bytes.EMPTY) + 1) % SERVERS;
         int sender = (behind + 1) % SERVERS;
         long region = Replicas.of(db, Bytes.EMPTY).id();
-        CrashPoint sending = SENDING.get((int) Math.floorMod(plan.nextSeed(), SENDING.size()));
+        CrashPoint sending = SENDING.get(Math.floorMod(plan.nextSeed(), SENDING.size()));
         plan.say(sending.toString());
         cluster.kill(sender);
         cluster.startArmed(sender, sending, 1);

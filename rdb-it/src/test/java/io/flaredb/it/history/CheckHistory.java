@@ -22,6 +22,8 @@ public final class CheckHistory {
     private CheckHistory() {}
 
     /**
+     * Checks files, and exits with the verdict.
+     *
      * @param args the timeout of each file in seconds, then the files
      */
     public static void main(String[] args) {

@@ -13,11 +13,15 @@ interface Notation<I, O> {
     List<String> output(O output);
 
     /**
+     * The input that {@link #input} wrote so.
+     *
      * @throws IllegalArgumentException if these words are no input
      */
     I readInput(List<String> words);
 
     /**
+     * The output that {@link #output} wrote so.
+     *
      * @throws IllegalArgumentException if these words are no output
      */
     O readOutput(List<String> words);

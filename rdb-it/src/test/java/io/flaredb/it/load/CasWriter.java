@@ -33,7 +33,7 @@ final class CasWriter implements Writer {
     @Override
     public void step(FlareDb db) {
         Bytes key = keys.key("key" + random.nextInt(KEYS));
-        CasRecord record = records.computeIfAbsent(key, unused -> new CasRecord());
+        CasRecord record = records.computeIfAbsent(key, _ -> new CasRecord());
         try {
             switch (random.nextInt(8)) {
                 case 0 -> delete(db, key, record);

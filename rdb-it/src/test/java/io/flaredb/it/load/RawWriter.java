@@ -39,7 +39,7 @@ final class RawWriter implements Writer {
     @Override
     public void step(FlareDb db) {
         Bytes key = keys.key("key" + random.nextInt(KEYS));
-        RawRecord record = records.computeIfAbsent(key, unused -> new RawRecord());
+        RawRecord record = records.computeIfAbsent(key, _ -> new RawRecord());
         switch (random.nextInt(10)) {
             case 0 -> write(record, Optional.empty(), () -> db.raw().delete(key));
             case 1 -> {

@@ -30,7 +30,7 @@ public final class FreePorts {
                     return "127.0.0.1:" + port;
                 }
             } catch (IOException taken) {
-                continue; // try another one
+                // try another one
             }
         }
     }

@@ -58,6 +58,7 @@ class LoadThreadsTest {
         private static final long serialVersionUID = 1;
 
         @Override
+        @SuppressWarnings("OverrideThrowableToString") // to tell of it must fail too
         public String toString() {
             throw this;
         }

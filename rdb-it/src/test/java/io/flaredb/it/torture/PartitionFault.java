@@ -41,7 +41,7 @@ final class PartitionFault implements Fault {
         Collections.shuffle(servers, new Random(random.nextLong()));
         servers.sort(Comparator.comparing(each -> !cluster.servers().get(each).isRunning()));
         int first = cluster.anyServer(random).map(Machine::number).orElse(servers.getFirst());
-        servers.remove((Integer) first);
+        servers.remove(/* element */ (Integer) first);
         servers.addFirst(first);
         Way way = Way.values()[random.nextInt(Way.values().length)];
         String text = cut(network, way, servers, cluster.pd().number(), random);

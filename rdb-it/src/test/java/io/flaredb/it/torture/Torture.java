@@ -61,6 +61,8 @@ public final class Torture {
     private Torture() {}
 
     /**
+     * Runs one torture, and exits with the verdict.
+     *
      * @param args see {@link TortureOptions#parse}
      */
     public static void main(String[] args) {

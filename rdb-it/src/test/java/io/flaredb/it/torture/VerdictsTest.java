@@ -60,7 +60,7 @@ class VerdictsTest {
                 new RawRegister(),
                 HistoryFile.raw(),
                 history,
-                (key, operations, unused) -> {},
+                (key, operations, _) -> {},
                 NO_TIME,
                 again,
                 problems,

@@ -145,7 +145,7 @@ class PlacementDriverServerTest {
 
     @Test
     void refusesWhatAStoreMayNotRegister() {
-        var unused = stub().registerStore(register(A, "127.0.0.1:1"));
+        stub().registerStore(register(A, "127.0.0.1:1"));
         assertRefused(
                 () -> stub().registerStore(register(B, "127.0.0.1:1")),
                 Status.Code.ALREADY_EXISTS,

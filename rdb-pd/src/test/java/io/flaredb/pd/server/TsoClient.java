@@ -24,7 +24,7 @@ final class TsoClient implements AutoCloseable {
     void send(int count) throws InterruptedException {
         try {
             GetTsoRequest request = GetTsoRequest.newBuilder().setCount(count).build();
-            var unused = call.write(request, LIMIT_SECONDS, TimeUnit.SECONDS);
+            call.write(request, LIMIT_SECONDS, TimeUnit.SECONDS);
         } catch (StatusException e) {
             throw asRuntime(e.getStatus());
         } catch (TimeoutException e) {

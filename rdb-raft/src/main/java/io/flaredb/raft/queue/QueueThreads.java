@@ -250,6 +250,7 @@ public final class QueueThreads {
             }
         }
 
+        @SuppressWarnings("ModifyCollectionInEnhancedForLoop") // a concurrent queue
         private void runNextLog() {
             runPutOff();
             if (logsRunning == MOST_LOGS) {

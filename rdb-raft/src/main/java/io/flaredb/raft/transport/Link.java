@@ -86,7 +86,7 @@ final class Link {
 
     /** To be called once it is closed; returns when that is done, or the time is over. */
     void awaitEnd(long nanos) throws InterruptedException {
-        var unused = channel.awaitTermination(nanos, TimeUnit.NANOSECONDS);
+        channel.awaitTermination(nanos, TimeUnit.NANOSECONDS);
     }
 
     private void reconnectSoon() {

@@ -184,6 +184,8 @@ public final class LogEntryCodec {
     }
 
     /**
+     * The entry that these bytes of a log hold.
+     *
      * @throws CorruptionException if the bytes are no entry
      */
     public static LogEntry decode(byte[] bytes) {

@@ -38,9 +38,7 @@ public final class Heartbeats implements AutoCloseable {
      */
     public void start(Runnable sending) {
         beat = sending;
-        var unused =
-                thread.scheduleWithFixedDelay(
-                        this::tryBeat, 0, interval.toMillis(), TimeUnit.MILLISECONDS);
+        thread.scheduleWithFixedDelay(this::tryBeat, 0, interval.toMillis(), TimeUnit.MILLISECONDS);
     }
 
     /**

@@ -34,6 +34,8 @@ public final class RegionErrors {
     }
 
     /**
+     * This replica does not lead its region.
+     *
      * @param leader as far as is known here; null: unknown
      */
     public static RegionException notLeader(RegionPeer region, @Nullable Peer leader) {
@@ -81,6 +83,8 @@ public final class RegionErrors {
     }
 
     /**
+     * The request is meant for another cluster.
+     *
      * @param clusterId the store's own
      */
     public static RegionException clusterMismatch(long clusterId) {
@@ -96,6 +100,8 @@ public final class RegionErrors {
     }
 
     /**
+     * The store has too much to do to take the request.
+     *
      * @param backoff wait at least this long before sending again
      */
     public static RegionException serverIsBusy(Duration backoff) {
@@ -106,6 +112,8 @@ public final class RegionErrors {
     }
 
     /**
+     * The region no longer knows whether it has carried out this write.
+     *
      * @param rememberedFromMillis a session that begins then is not taken for a forgotten one
      */
     public static RegionException requestForgotten(long rememberedFromMillis) {
@@ -118,6 +126,8 @@ public final class RegionErrors {
     }
 
     /**
+     * The store takes no writes for now.
+     *
      * @param reason for a person
      */
     public static RegionException storeNotWritable(String reason) {

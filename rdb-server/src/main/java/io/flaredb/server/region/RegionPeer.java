@@ -277,7 +277,7 @@ public final class RegionPeer implements RegionMachine.Description {
     CompletableFuture<Region> described(Predicate<Region> until) {
         Waiter waiter = new Waiter(until, new CompletableFuture<>());
         waiters.add(waiter);
-        var unused = waiter.done().whenComplete((now, failure) -> waiters.remove(waiter));
+        waiter.done().whenComplete((now, failure) -> waiters.remove(waiter));
         tellWaiters();
         return waiter.done();
     }

@@ -187,6 +187,7 @@ public final class RegionService extends FlareRegionImplBase {
                 });
     }
 
+    @SuppressWarnings("TypeParameterUnusedInFormals") // it never returns
     private static <R> R unexpected(RegionError error) {
         throw new IllegalArgumentException("the store refuses: " + error);
     }
