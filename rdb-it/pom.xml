@@ -23,9 +23,9 @@
     <flaredb.it.missedWrites>10000</flaredb.it.missedWrites>
     <flaredb.it.crashPoints>1</flaredb.it.crashPoints>
     <flaredb.it.strict>false</flaredb.it.strict>
-    <!-- Servers of a test live for seconds, which the better compiler would take for itself. The
-         scripts for long runs leave it as it is in production. -->
-    <flaredb.it.javaOptions>-XX:TieredStopAtLevel=1</flaredb.it.javaOptions>
+    <!-- Servers of a test live for seconds, which the better compiler would take for itself; the
+         other flags save a tenth of a start. The scripts for long runs leave all as in production. -->
+    <flaredb.it.javaOptions>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+UnlockDiagnosticVMOptions -XX:ArchiveRelocationMode=0</flaredb.it.javaOptions>
   </properties>
 
   <dependencies>

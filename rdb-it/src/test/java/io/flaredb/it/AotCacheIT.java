@@ -8,6 +8,7 @@ import io.flaredb.it.process.Installation;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -31,12 +32,12 @@ class AotCacheIT {
     @Test
     void serversTakeTheirClassesFromTheBuildsCache() throws Exception {
         Path classes = folder.resolve("classes.log");
-        List<String> pd =
-                Installation.flaredb(
-                        "pd", "--addr=127.0.0.1:0", "--data-dir=" + folder.resolve("pd"));
         try (FlareProcess server =
-                FlareProcess.start(
-                        pd, Map.of("FLAREDB_JAVA_OPTS", "-Xlog:class+load:file=" + classes))) {
+                start(
+                        "-Xlog:class+load:file=" + classes,
+                        "pd",
+                        "--addr=127.0.0.1:0",
+                        "--data-dir=" + folder.resolve("pd"))) {
             server.awaitReady();
             assertThat(server.terminate().stderr()).isEmpty();
         }
@@ -78,12 +79,15 @@ class AotCacheIT {
 
     /** Runs a command, which must succeed. */
     private static Finished run(String javaOption) {
-        Finished version =
-                FlareProcess.start(
-                                Installation.flaredb("--version"),
-                                Map.of("FLAREDB_JAVA_OPTS", javaOption))
-                        .awaitExit();
+        Finished version = start(javaOption, "--version").awaitExit();
         assertThat(version.exitCode()).as(version.toString()).isZero();
         return version;
+    }
+
+    /** With the script's flags and this one, not those that all other tests add. */
+    private static FlareProcess start(String javaOption, String... arguments) {
+        List<String> command = new ArrayList<>(List.of("env", "FLAREDB_JAVA_OPTS=" + javaOption));
+        command.addAll(Installation.flaredb(arguments));
+        return FlareProcess.start(command, Map.of());
     }
 }
