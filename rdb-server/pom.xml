@@ -10,11 +10,6 @@
   <artifactId>rdb-server</artifactId>
   <description>The store: gRPC handlers over regions, group commit.</description>
 
-  <properties>
-    <!-- The longest do nothing but wait for elections. -->
-    <flaredb.test.classes>5</flaredb.test.classes>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>io.flaredb</groupId>
