@@ -70,6 +70,14 @@ public final class ApplyBatch implements AutoCloseable {
     }
 
     /**
+     * Changes nothing, but swaps of these keys that follow at once are decided sooner: the
+     * processor waits for the memory of all their versions at the same time. Never asks the disk.
+     */
+    public void prefetchVersions(List<Bytes> keys) {
+        engine.records().prefetchVersions(keys);
+    }
+
+    /**
      * Decides a command. Nothing is written before {@link #commit()}.
      *
      * <p>A command that is refused by an exception leaves the batch as it was.

@@ -36,11 +36,13 @@ final class BatchBytes {
 
     /**
      * @param places of the records that it is to have, in their order
+     * @param ascending the same places, in the order in which they are quickest to read
      * @param ids RocksDB's numbers of the column families
      * @throws ArithmeticException if it is more than fits an array
      */
-    static byte[] of(PackedRecords records, int[] places, Map<ColumnFamily, Integer> ids) {
-        BatchBytes batch = new BatchBytes(size(records, places, ids));
+    static byte[] of(
+            PackedRecords records, int[] places, int[] ascending, Map<ColumnFamily, Integer> ids) {
+        BatchBytes batch = new BatchBytes(size(records, ascending, ids));
         for (int i = 0; i < Integer.BYTES; i++) {
             batch.bytes[COUNT_AT + i] = (byte) (places.length >>> (i * Byte.SIZE));
         }

@@ -175,6 +175,12 @@ final class Database implements AutoCloseable {
         return pending.find(family, key);
     }
 
+    /** Changes nothing, but what memory has of these records is quicker to read just afterwards. */
+    void prefetch(ColumnFamily family, List<Bytes> keys) {
+        pending.prefetch(family, keys);
+        cache.prefetch(family, keys);
+    }
+
     /** The latest committed value; null if there is none. */
     byte @Nullable [] get(ColumnFamily family, byte[] key) {
         RecordChange last = pending.find(family, Bytes.wrap(key));
@@ -329,7 +335,7 @@ final class Database implements AutoCloseable {
         try (WriteBatch batch = new WriteBatch(inOrder.asBatch(ids))) {
             writeToMemory(batch);
         }
-        cache.replace(inOrder);
+        cache.replace(inOrder.inAnyOrder());
     }
 
     private void writeToMemory(WriteBatch batch) throws RocksDBException {

@@ -2,6 +2,7 @@ package io.flaredb.storage;
 
 import io.flaredb.bytes.Bytes;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.function.Function;
@@ -61,6 +62,14 @@ final class LiveDatabase implements AutoCloseable {
     @Nullable RecordChange pending(ColumnFamily family, Bytes key) {
         Database now = database;
         return now == null ? null : now.pending(family, key);
+    }
+
+    /** As {@link Database#prefetch}. Waits for nobody. */
+    void prefetch(ColumnFamily family, List<Bytes> keys) {
+        Database now = database;
+        if (now != null) {
+            now.prefetch(family, keys);
+        }
     }
 
     /**

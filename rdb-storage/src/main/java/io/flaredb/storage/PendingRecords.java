@@ -67,6 +67,15 @@ final class PendingRecords implements AutoCloseable {
         return found == null && now.settling != null ? now.settling.find(family, key) : found;
     }
 
+    /** As {@link RecordTable#prefetch}. */
+    void prefetch(ColumnFamily family, List<Bytes> keys) {
+        Tables now = tables;
+        now.filling.prefetch(family, keys);
+        if (now.settling != null) {
+            now.settling.prefetch(family, keys);
+        }
+    }
+
     /**
      * Writes all of {@code changes}. Waits for RocksDB only if it has not kept up, or if an error
      * has cut the last batch short.

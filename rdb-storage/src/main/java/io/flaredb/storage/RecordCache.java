@@ -1,5 +1,6 @@
 package io.flaredb.storage;
 
+import io.flaredb.bytes.Bytes;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
@@ -160,7 +161,7 @@ final class RecordCache implements AutoCloseable {
      * After RocksDB has the changes, instead of {@link #shut} and {@link #open}: where nobody has
      * asked for these records here since they were changed, nor does before this returns.
      */
-    void replace(List<RecordChange> changes) {
+    void replace(Iterable<RecordChange> changes) {
         replacements.incrementAndGet();
         if (!used) {
             return; // nobody reads from a replica that only follows
@@ -181,19 +182,36 @@ final class RecordCache implements AutoCloseable {
         replace(next, hashes, count);
     }
 
+    /** Changes nothing, but how these records begin is quicker to {@link #get} just afterwards. */
+    void prefetch(ColumnFamily family, List<Bytes> keys) {
+        if (used && !closed) {
+            long[] hashes = new long[keys.size()];
+            for (int i = 0; i < hashes.length; i++) {
+                hashes[i] = RecordHash.of(family, keys.get(i).unsafeArray());
+            }
+            fetch(hashes, hashes.length, RecordSlots.CACHE_LINE_BYTES);
+        }
+    }
+
     /**
-     * First makes the processor fetch what is needed: it waits for the memory of many records at
-     * the same time, as long as what it does next does not depend on any.
+     * Makes the processor fetch what is needed: it waits for the memory of many records at the same
+     * time, as long as what it does next does not depend on any.
+     *
+     * @param bytes of each slot, from its beginning
      */
-    private void replace(RecordChange[] changes, long[] hashes, int count) {
+    private void fetch(long[] hashes, int count, int bytes) {
         long touched = 0;
         for (int i = 0; i < count; i++) {
             touched += slots.touchTags(slots.setOf(hashes[i]));
         }
         for (int i = 0; i < count; i++) {
-            touched += slots.touchSlot(slots.setOf(hashes[i]), hashes[i]);
+            touched += slots.touchSlot(slots.setOf(hashes[i]), hashes[i], bytes);
         }
         fetched = touched;
+    }
+
+    private void replace(RecordChange[] changes, long[] hashes, int count) {
+        fetch(hashes, count, RecordSlots.SLOT_BYTES);
         for (int i = 0; i < count; i++) {
             replace(changes[i], hashes[i]);
         }

@@ -39,6 +39,10 @@ final class RecordReader {
         return start == null ? 0 : CasRecord.version(key, start);
     }
 
+    void prefetchVersions(List<Bytes> keys) {
+        live.prefetch(ColumnFamily.CAS, keys);
+    }
+
     @Nullable Bytes getFromMemory(Bytes key) {
         byte[] value = inMemory(ColumnFamily.RAW, key);
         return value == null ? null : Bytes.wrap(value);

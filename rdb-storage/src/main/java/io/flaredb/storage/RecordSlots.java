@@ -27,12 +27,12 @@ import org.jspecify.annotations.Nullable;
  */
 final class RecordSlots {
     private static final int SLOTS = 8;
-    private static final int SLOT_BYTES = 248;
     private static final int NEXT_AT = 8;
     private static final int TAGS_AT = 16;
     private static final int SLOTS_AT = 64;
     private static final int SET_SHIFT = 11;
 
+    static final int SLOT_BYTES = 248;
     static final int SET_BYTES = 1 << SET_SHIFT; // SLOTS_AT + SLOTS * SLOT_BYTES
     static final int LARGEST_BYTES = SLOT_BYTES - Long.BYTES; // of key and value together
 
@@ -97,15 +97,15 @@ final class RecordSlots {
         return memory.get(ValueLayout.JAVA_INT, tagAt(set, 0));
     }
 
-    /** Reads a slot that may be the key's, as {@link #touchTags}. */
-    long touchSlot(long set, long hash) {
+    /** Reads the first bytes of a slot that may be the key's, as {@link #touchTags}. */
+    long touchSlot(long set, long hash, int bytes) {
         int tag = tag(hash);
         int index = 0;
         while (index < SLOTS - 1 && memory.get(ValueLayout.JAVA_INT, tagAt(set, index)) != tag) {
             index++;
         }
         long touched = 0;
-        for (long at = 0; at < SLOT_BYTES; at += CACHE_LINE_BYTES) {
+        for (long at = 0; at < bytes; at += CACHE_LINE_BYTES) {
             touched += memory.get(ValueLayout.JAVA_LONG, slotAt(set, index) + at);
         }
         return touched;

@@ -37,8 +37,7 @@ final class RecordTable {
 
     private volatile int complete; // records at lesser places are of complete batches
 
-    // Of who adds.
-    private int keys;
+    private int keys; // of who adds
 
     @SuppressWarnings("UnusedVariable") // or the compiler would leave out what fetches
     private int fetched;
@@ -98,6 +97,15 @@ final class RecordTable {
         complete = records.end();
     }
 
+    /** Changes nothing, but these records are quicker to {@link #find} just afterwards. */
+    void prefetch(ColumnFamily family, List<Bytes> keys) {
+        int[] hashes = new int[keys.size()];
+        for (int i = 0; i < hashes.length; i++) {
+            hashes[i] = hash(family, keys.get(i).unsafeArray());
+        }
+        fetch(slots, hashes);
+    }
+
     /**
      * Lets the processor wait for the memory of many records at once, as in {@link RecordCache}.
      */
@@ -107,7 +115,7 @@ final class RecordTable {
             touched += (int) all[hash & all.length - 1];
         }
         for (int hash : hashes) {
-            long slot = all[hash & all.length - 1];
+            long slot = (long) SLOT.getAcquire(all, hash & all.length - 1);
             if (slot != EMPTY && hash(slot) == hash) {
                 touched += records.keySize(place(slot));
             }

@@ -51,7 +51,7 @@ class BatchBytesTest {
                     changes.stream()
                             .mapToInt(change -> records.append(change, PackedRecords.NONE))
                             .toArray();
-            assertThat(BatchBytes.of(records, places, ids))
+            assertThat(BatchBytes.of(records, places, places, ids))
                     .as("seed %d", seed)
                     .isEqualTo(batch.data());
         }

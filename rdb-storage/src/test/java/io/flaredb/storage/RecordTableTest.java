@@ -50,12 +50,16 @@ class RecordTableTest {
             batch.forEach(change -> last.put(change, change));
             for (int i = 0; i < 20; i++) {
                 RecordChange asked = change(random);
+                table.prefetch(asked.family(), List.of(asked.key(), change(random).key()));
                 assertThat(Seen.of(table.find(asked.family(), asked.key())))
                         .isEqualTo(Seen.of(last.get(asked)));
             }
         }
         assertThat(table.inOrder().stream().map(Seen::of))
                 .containsExactlyElementsOf(last.values().stream().map(Seen::of).toList());
+        assertThat(table.inOrder().inAnyOrder())
+                .map(Seen::of)
+                .containsExactlyInAnyOrderElementsOf(last.values().stream().map(Seen::of).toList());
     }
 
     private static RecordChange change(Random random) {

@@ -1,5 +1,6 @@
 package io.flaredb.server.log;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.Entry;
@@ -91,6 +92,7 @@ public final class RegionMachine implements StateMachine<Applied> {
                             results.add(apply(batch, entry.index(), write, values));
                     case LogEntry.Several(var parts) -> {
                         batch.share(id, entry.index());
+                        prefetch(batch, parts);
                         List<Applied> ends = new ArrayList<>(parts.size());
                         for (LogEntry.OfClient write : parts) {
                             ends.add(apply(batch, entry.index(), write, values));
@@ -116,6 +118,18 @@ public final class RegionMachine implements StateMachine<Applied> {
             batch.commit();
         }
         return next;
+    }
+
+    private static void prefetch(ApplyBatch batch, List<LogEntry.OfClient> parts) {
+        List<Bytes> keys = new ArrayList<>(parts.size());
+        for (LogEntry.OfClient part : parts) {
+            if (part instanceof LogEntry.Numbered(_, _, Command.CompareAndSwap swap)) {
+                keys.add(swap.key());
+            }
+        }
+        if (!keys.isEmpty()) {
+            batch.prefetchVersions(keys);
+        }
     }
 
     /** Who has encoded an entry need not decode it. */
