@@ -268,6 +268,12 @@ final class Converters {
         }
     }
 
+    static final class Pollings extends Choice<DaemonCommand.Polling> {
+        Pollings() {
+            super(DaemonCommand.Polling.values());
+        }
+    }
+
     static final class ReadKinds extends Choice<ReplicationOptions.Reads> {
         ReadKinds() {
             super(ReplicationOptions.Reads.values());

@@ -1,5 +1,8 @@
 package io.flaredb.cli;
 
+import io.flaredb.rpc.BusyPoll;
+import java.util.List;
+import java.util.Locale;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -19,7 +22,28 @@ import picocli.CommandLine.Spec;
             "accepted is finished first, and the exit code is 0."
         })
 abstract class DaemonCommand implements Callable<Integer> {
+    /** Whether threads poll before they sleep, see {@link BusyPoll}. */
+    enum Polling {
+        AUTO,
+        ON,
+        OFF
+    }
+
     @Spec CommandSpec spec;
+
+    @Option(
+            names = "--busy-poll",
+            paramLabel = "WHEN",
+            order = 99,
+            defaultValue = "auto",
+            converter = Converters.Pollings.class,
+            completionCandidates = Converters.Pollings.class,
+            description =
+                    "Whether busy threads look for more work for up to 1 ms before they sleep:"
+                            + " quicker answers, for up to three processors that would idle. on, off"
+                            + " or auto: on, unless there is one processor or a CPU quota. Default:"
+                            + " auto.")
+    private Polling polling;
 
     @Option(
             names = "--log-level",
@@ -46,6 +70,9 @@ abstract class DaemonCommand implements Callable<Integer> {
         if (child) {
             ParentWatch.start(terminal.in());
         }
+        if (polling == Polling.ON || (polling == Polling.AUTO && BusyPoll.isAffordable())) {
+            BusyPoll.allow();
+        }
         return serve(terminal).number();
     }
 
@@ -60,7 +87,14 @@ abstract class DaemonCommand implements Callable<Integer> {
         }
     }
 
-    final LogLevel logLevel(Terminal terminal) {
+    /** These options as another {@code flaredb} is to be given them. */
+    final List<String> arguments(Terminal terminal) {
+        return List.of(
+                "--busy-poll=" + polling.name().toLowerCase(Locale.ROOT),
+                "--log-level=" + logLevel(terminal).name().toLowerCase(Locale.ROOT));
+    }
+
+    private LogLevel logLevel(Terminal terminal) {
         return logLevel != null ? logLevel : LogLevel.ofEnvironment(terminal.env(), LogLevel.WARN);
     }
 

@@ -9,7 +9,6 @@ import io.flaredb.server.StoreServer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -133,9 +132,7 @@ final class DevCommand extends DaemonCommand {
     }
 
     private Daemon.Servers startProcesses(Terminal terminal, DevFolder folder, Daemon daemon) {
-        List<String> everyChilds =
-                List.of("--log-level=" + logLevel(terminal).name().toLowerCase(Locale.ROOT));
-        DevCluster cluster = new DevCluster(terminal, pdAddress, folder.pd(), everyChilds);
+        DevCluster cluster = new DevCluster(terminal, pdAddress, folder.pd(), arguments(terminal));
         try {
             for (int i = 0; i < nodes; i++) {
                 cluster.startStore(storeAddress(i), folder.store(i + 1), storeArguments());

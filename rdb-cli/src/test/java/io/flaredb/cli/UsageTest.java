@@ -100,6 +100,7 @@ server --data-dir d --initial-replicas 8 | '--initial-replicas': '8' is not a wh
 server --data-dir d --initial-regions b,a | '--initial-regions': 'b,a' has "a" behind "b": keys must ascend, each once
 server --data-dir d --initial-regions a,a | keys must ascend, each once
 server --data-dir d --initial-regions a, | '--initial-regions': 'a,': key is empty: allowed are 1 to 4096 bytes
+pd --data-dir d --busy-poll yes        | '--busy-poll': 'yes' is not one of auto, on, off
 server --data-dir d --reads fast       | '--reads': 'fast' is not one of read-index, lease
 server --data-dir d --election-timeout 99ms | '99ms' is not a number with ms, s or m behind it, 100ms to 60s, for example 5s
 server --data-dir d --election-timeout 2m   | '2m' is not a number with ms, s or m behind it, 100ms to 60s, for example 5s

@@ -2,7 +2,6 @@ package io.flaredb.rpc;
 
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
-import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import io.grpc.netty.shaded.io.netty.util.concurrent.EventExecutor;
 import java.util.concurrent.Executor;
@@ -19,7 +18,7 @@ public final class EventLoops implements AutoCloseable {
 
     private final EventLoopGroup group =
             new MultiThreadIoEventLoopGroup(
-                    LOOPS, new DefaultThreadFactory("rpc", true), NioIoHandler.newFactory());
+                    LOOPS, new DefaultThreadFactory("rpc", true), PollingSelect.handlers());
 
     EventLoopGroup group() {
         return group;

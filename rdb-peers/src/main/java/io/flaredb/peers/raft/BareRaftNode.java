@@ -8,6 +8,7 @@ import io.flaredb.raft.Peer;
 import io.flaredb.raft.RaftGroup;
 import io.flaredb.raft.RaftHost;
 import io.flaredb.raft.RaftOptions;
+import io.flaredb.rpc.BusyPoll;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.storage.RegionId;
@@ -51,6 +52,9 @@ final class BareRaftNode {
         Path folder = Path.of(arguments[1]);
         List<HostAndPort> addresses =
                 Pattern.compile(",").splitAsStream(arguments[2]).map(HostAndPort::parse).toList();
+        if (BusyPoll.isAffordable()) { // as a server does
+            BusyPoll.allow();
+        }
         StorageEngine engine = StorageEngine.open(folder, StorageOptions.defaults());
         RaftHost host =
                 RaftHost.open(

@@ -1,5 +1,6 @@
 package io.flaredb.raft.queue;
 
+import io.flaredb.rpc.BusyPoll;
 import java.util.List;
 import java.util.Queue;
 import java.util.Set;
@@ -214,6 +215,7 @@ public final class QueueThreads {
         private final List<Queue<Runnable>> inOrder =
                 List.of(afterwards, next, putOff, together, READY);
 
+        private final BusyPoll poll = new BusyPoll();
         private int logsRunning; // one called by the other
         private volatile boolean woken = true;
 
@@ -308,6 +310,7 @@ public final class QueueThreads {
             if (!READY.isEmpty()) {
                 wake(); // it may have come before this one could be seen
             }
+            poll.poll(() -> woken || IDLE.peekFirst() != this); // only who is woken next
             long sinceNanos = System.nanoTime();
             while (!woken) {
                 long leftNanos = IDLE_NANOS - (System.nanoTime() - sinceNanos);
