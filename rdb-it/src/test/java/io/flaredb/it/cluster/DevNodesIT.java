@@ -86,10 +86,13 @@ class DevNodesIT {
     }
 
     @Test
-    void itsProcessesEndEvenIfItIsKilled() {
-        try (FlareProcess dev = dev("127.0.0.1:0")) {
+    void itsProcessesGetItsOptionsAndEndEvenIfItIsKilled() {
+        try (FlareProcess dev = dev("127.0.0.1:0", "--busy-poll=off")) {
             dev.awaitReady();
             List<ProcessHandle> processes = processes(rows(dev));
+            assertThat(processes)
+                    .extracting(process -> process.info().commandLine().orElseThrow())
+                    .allMatch(line -> line.contains(" --busy-poll=off "));
 
             dev.kill();
 
