@@ -1,0 +1,94 @@
+package io.flaredb.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.process.Installation;
+import io.flaredb.it.process.Place;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** The heap that {@code bin/flaredb} gives a server, on machines of different sizes. */
+class HeapIT {
+    @TempDir private Path folder;
+
+    @ParameterizedTest
+    @CsvSource({"server, 4g", "dev, 64g"})
+    void aStoreBeginsWith384MiBAndKeepsThemWhereThereIsRoom(String command, String memory)
+            throws IOException {
+        String flags = flagsOf(command, memory, Map.of());
+
+        assertThat(mebibytes("InitialHeapSize", flags)).isEqualTo(384);
+        assertThat(mebibytes("MinHeapSize", flags)).isEqualTo(384);
+    }
+
+    @Test
+    void aStoreOnASmallMachineTakesNoMoreThanJavaWould() throws IOException {
+        String flags = flagsOf("server", "1g", Map.of());
+
+        assertThat(mebibytes("InitialHeapSize", flags)).isEqualTo(16);
+        assertThat(mebibytes("MaxHeapSize", flags)).isEqualTo(256);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "FLAREDB_JAVA_OPTS, -Xmx128m",
+        "JAVA_TOOL_OPTIONS, -XX:MaxHeapSize=128m",
+        "JDK_JAVA_OPTIONS, -XX:MaxRAMPercentage=3.125",
+    })
+    void aLimitThatSomebodyHasSetHolds(String variable, String flag) throws IOException {
+        String flags = flagsOf("server", "4g", Map.of(variable, flag));
+
+        assertThat(mebibytes("MaxHeapSize", flags)).isEqualTo(128);
+    }
+
+    @Test
+    void aLimitInAFileOfFlagsHolds() throws IOException {
+        Path file = Files.writeString(folder.resolve("flags"), "-Xmx128m");
+
+        String flags = flagsOf("server", "4g", Map.of(Place.JAVA_OPTS, "@" + file));
+
+        assertThat(mebibytes("MaxHeapSize", flags)).isEqualTo(128);
+    }
+
+    /** What Java has made of all its flags, where it takes the machine to have so much memory. */
+    private String flagsOf(String command, String memory, Map<String, String> given)
+            throws IOException {
+        Path java = Files.createDirectory(folder.resolve("bin")).resolve("java");
+        Files.writeString(
+                java,
+                """
+                #!/bin/sh
+                exec '%s' -XX:MaxRAM=%s "$@"
+                """
+                        .formatted(Installation.java(), memory));
+        Files.setPosixFilePermissions(java, PosixFilePermissions.fromString("rwx------"));
+        Files.copy(Path.of(System.getProperty("java.home"), "release"), folder.resolve("release"));
+        Map<String, String> environment = new HashMap<>(given);
+        environment.put("FLAREDB_JAVA_HOME", folder.toString());
+        environment.put("_JAVA_OPTIONS", "-XX:+PrintFlagsFinal");
+        try (FlareProcess process =
+                FlareProcess.start(Installation.flaredb(command, "--help"), environment)) {
+            Finished finished = process.awaitExit();
+            assertThat(finished.exitCode()).as(finished.stderr()).isZero();
+            return finished.stderr();
+        }
+    }
+
+    private static long mebibytes(String flag, String flags) {
+        Matcher value = Pattern.compile(" " + flag + " += (\\d+)").matcher(flags);
+        assertThat(value.find()).as("%s in %s", flag, flags).isTrue();
+        return Long.parseLong(value.group(1)) >> 20;
+    }
+}
