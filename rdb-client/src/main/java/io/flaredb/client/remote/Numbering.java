@@ -10,9 +10,9 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Numbers the writes of one client. Goes on to another session where one is full, because thousands
- * of its writes are under way or one is never resolved, where it is old, and where a region has
- * forgotten it. Thread-safe.
+ * Numbers the writes of one client to one region. Goes on to another session where one is full,
+ * because thousands of its writes are under way or one is never resolved, where it is old, and
+ * where the region has forgotten it. Thread-safe.
  */
 final class Numbering {
     /**
@@ -28,13 +28,14 @@ final class Numbering {
      */
     static final long MAX_AGE_MS = TimeUnit.MINUTES.toMillis(5);
 
-    private final SecureRandom random = new SecureRandom();
+    private static final SecureRandom RANDOM = new SecureRandom();
+
     private final LongSupplier clockMs;
 
     @GuardedBy("this")
     private final Deque<Session> earlier = new ArrayDeque<>(); // the eldest first
 
-    /** Since when all regions remember sessions, as far as they have said. */
+    /** Since when the region remembers sessions, as far as it has said. */
     @GuardedBy("this")
     private long rememberedFromMs;
 
@@ -50,7 +51,7 @@ final class Numbering {
 
     private Session begin(long notBeforeMs) {
         long nowMs = clockMs.getAsLong();
-        return new Session(random.nextLong(), Math.max(nowMs, notBeforeMs), nowMs);
+        return new Session(RANDOM.nextLong(), Math.max(nowMs, notBeforeMs), nowMs);
     }
 
     /** A number for a new write, in flight until {@link WriteNumber#done}. */
@@ -59,7 +60,7 @@ final class Numbering {
             Session session = current;
             long sequence = isOld(session) ? 0 : session.take();
             if (sequence != 0) {
-                return new WriteNumber(session, sequence);
+                return new WriteNumber(this, session, sequence);
             }
             leave(session);
         }
@@ -97,7 +98,7 @@ final class Numbering {
     }
 
     /**
-     * A region says that it may have forgotten a session.
+     * The region says that it may have forgotten a session.
      *
      * @param fromMs a session that begins then or later is not taken for a forgotten one
      */

@@ -60,9 +60,7 @@ public final class RemoteBackend implements Backend {
         this.router = new Router(placement, suspects);
         this.stores = new StoreCalls(channels, router, suspects, timer);
         this.regions = new RegionCalls(router, stores, retry, false);
-        this.writes =
-                new Writes(
-                        router, stores, regions, retry, new Numbering(System::currentTimeMillis));
+        this.writes = new Writes(router, stores, regions, retry);
         this.casWrites = new CasWrites(router, writes, retry);
         this.batches = new RawBatches(router, regions, writes, retry);
         this.admin = new RegionAdmin(router, regions, stores, retry);

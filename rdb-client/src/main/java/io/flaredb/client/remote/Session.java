@@ -23,11 +23,11 @@ final class Session {
     private final long begunMs;
 
     /**
-     * Sequences that are in flight no more, from {@link #lowest} on, each modulo the window. No
-     * {@code BitSet}: that searches all of itself whenever its last bit is cleared.
+     * Sequences that are in flight no more, from {@link #lowest} on, a bit for each modulo the
+     * window. No {@code BitSet}: that searches all of itself whenever its last bit is cleared.
      */
     @GuardedBy("this")
-    private final boolean[] done = new boolean[WINDOW];
+    private final long[] done = new long[WINDOW / Long.SIZE];
 
     @GuardedBy("this")
     private long lowest = 1;
@@ -67,15 +67,19 @@ final class Session {
         if (sequence < lowest) {
             return;
         }
-        done[slot(sequence)] = true;
-        while (lowest < next && done[slot(lowest)]) {
-            done[slot(lowest)] = false;
+        done[word(sequence)] |= bit(sequence);
+        while (lowest < next && (done[word(lowest)] & bit(lowest)) != 0) {
+            done[word(lowest)] &= ~bit(lowest);
             lowest++;
         }
     }
 
-    private static int slot(long sequence) {
-        return (int) (sequence % WINDOW);
+    private static int word(long sequence) {
+        return (int) (sequence % WINDOW) / Long.SIZE;
+    }
+
+    private static long bit(long sequence) {
+        return 1L << (sequence % Long.SIZE);
     }
 
     /** Not above any sequence in flight, now or later. */

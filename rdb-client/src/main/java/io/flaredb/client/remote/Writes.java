@@ -7,7 +7,10 @@ import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
 import io.flaredb.proto.kv.RequestId;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -21,22 +24,21 @@ final class Writes {
     private final StoreCalls stores;
     private final RegionCalls regions;
     private final RetryLoop retry;
-    private final Numbering numbering;
+
+    /**
+     * By region. Each stores the outcomes of neighbouring numbers in one record, and remembers them
+     * from the lowest in flight on: so it does least if the numbers that it gets have no gaps.
+     */
+    private final Map<Long, Numbering> numberings = new ConcurrentHashMap<>();
 
     /**
      * @param regions whose calls go to leaders only
      */
-    Writes(
-            Router router,
-            StoreCalls stores,
-            RegionCalls regions,
-            RetryLoop retry,
-            Numbering numbering) {
+    Writes(Router router, StoreCalls stores, RegionCalls regions, RetryLoop retry) {
         this.router = router;
         this.stores = stores;
         this.regions = regions;
         this.retry = retry;
-        this.numbering = numbering;
     }
 
     /** Makes the request of one attempt; but for route and id always the same. */
@@ -68,6 +70,12 @@ final class Writes {
         return write(keys, method, request, written -> null, deadline);
     }
 
+    private WriteNumber nextNumber(Route route) {
+        return numberings
+                .computeIfAbsent(route.regionId(), id -> new Numbering(System::currentTimeMillis))
+                .next();
+    }
+
     /** One write. Its attempts begin one after the other, so fields need no lock. */
     private final class Write<Q, A, R extends @Nullable Object> implements RetryLoop.Ending<A, R> {
         private final List<Bytes> keys;
@@ -75,7 +83,7 @@ final class Writes {
         private final Request<Q> request;
         private final Function<A, @Nullable R> result;
         private final Attempts attempts;
-        private WriteNumber number = numbering.next();
+        private @Nullable WriteNumber number; // null: none is needed yet
 
         Write(
                 List<Bytes> keys,
@@ -104,23 +112,25 @@ final class Writes {
                     throw new OtherRegionException(route.regionId(), key);
                 }
             }
+            if (number == null) {
+                number = nextNumber(route);
+            }
             return stores.once(route, method, request.make(route, number.id()), attempts);
         }
 
         /** If no attempt can have been carried out, a number that was forgotten is no loss. */
         private RuntimeException forgotten(ForgottenException forgotten) {
-            number.done(); // to keep it in flight would not bring it back
-            numbering.forgotten(number.session(), forgotten.rememberedFromMs());
+            taken().forgotten(forgotten.rememberedFromMs());
             if (attempts.maybeSent()) {
                 return forgotten;
             }
-            number = numbering.next();
+            number = null;
             return RetryableException.atOnce(String.valueOf(forgotten.getMessage()));
         }
 
         @Override
         public @Nullable R answered(A answer) {
-            number.done();
+            taken().done();
             return result.apply(answer);
         }
 
@@ -129,7 +139,9 @@ final class Writes {
             if (attempts.maybeSent()) {
                 return unknown(cause);
             }
-            number.done();
+            if (number != null) {
+                number.done();
+            }
             return cause;
         }
 
@@ -139,7 +151,12 @@ final class Writes {
                     "the write was sent and may have happened, or may still happen: "
                             + cause.getMessage(),
                     cause,
-                    new Resolver(regions, keys, number, attempts.deadline()));
+                    new Resolver(regions, keys, taken(), attempts.deadline()));
+        }
+
+        /** Of a write for which a request was made. */
+        private WriteNumber taken() {
+            return Objects.requireNonNull(number);
         }
     }
 }

@@ -20,6 +20,7 @@ import io.flaredb.client.Resolution;
 import io.flaredb.client.remote.ScriptedStore.Step;
 import io.flaredb.proto.kv.EpochNotMatch;
 import io.flaredb.proto.kv.RegionError;
+import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.StoreNotWritable;
 import io.flaredb.proto.pd.RegionRoute;
 import io.grpc.Status;
@@ -62,6 +63,35 @@ class ManyRegionsTest extends RemoteTest {
             letters.put(key(String.valueOf(letter)), key("value of " + letter));
         }
         return letters;
+    }
+
+    @Test
+    void numbersTheWritesOfEachRegionWithoutGapsInASessionOfItsOwn() {
+        for (String key : List.of("m", "z", "a", "n", "y", "o")) {
+            db.raw().put(key(key), VALUE);
+        }
+
+        assertThat(other.ids)
+                .extracting(RequestId::getSequence)
+                .containsExactly(1L, 1L, 2L, 2L, 3L);
+        long second = other.ids.get(0).getClientId();
+        long third = other.ids.get(1).getClientId();
+        assertThat(other.ids)
+                .extracting(RequestId::getClientId)
+                .containsExactly(second, third, second, third, second);
+        assertThat(List.of(store.ids.get(0).getClientId(), second, third)).doesNotHaveDuplicates();
+    }
+
+    @Test
+    void aRegionThatHasForgottenASessionEndsNoOtherRegionsSession() {
+        db.raw().put(key("m"), VALUE);
+        store.then(new Step.Refuse(ScriptedRequests.forgotten(Long.MAX_VALUE / 2)));
+
+        db.raw().put(key("a"), VALUE);
+        db.raw().put(key("n"), VALUE);
+
+        assertThat(store.ids.get(1).getSessionStartMs()).isEqualTo(Long.MAX_VALUE / 2);
+        assertThat(other.ids.get(1).getClientId()).isEqualTo(other.ids.get(0).getClientId());
     }
 
     @Test

@@ -116,7 +116,7 @@ class NumberingTest {
         WriteNumber number = numbering.next();
 
         numbering.forgotten(number.session(), NOW_MS + 7);
-        numbering.forgotten(number.session(), NOW_MS + 5); // by another region, or told twice
+        numbering.forgotten(number.session(), NOW_MS + 5); // an answer from before, that comes late
 
         WriteNumber next = numbering.next();
         assertThat(next.session()).isNotSameAs(number.session());
