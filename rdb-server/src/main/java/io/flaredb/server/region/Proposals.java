@@ -20,9 +20,8 @@ import org.jspecify.annotations.Nullable;
  * commands brings costs the log, the followers and the library once. So does what comes while
  * enough entries are under way. Thread-safe.
  *
- * <p>An entry that comes alone goes alone, at once: nothing here waits for more to come. While
- * other regions have some under way, one that has none gathers until its turn comes, see {@link
- * UnderWay}.
+ * <p>An entry that comes alone goes alone: nothing here waits for more to come. Where other regions
+ * are written to as well, each gathers until its turn comes, see {@link UnderWay}.
  */
 final class Proposals {
     private static final int MAX_PARTS = 512;
@@ -87,10 +86,10 @@ final class Proposals {
 
     private void drain() {
         woken.set(false); // before looking: who comes later wakes again
-        while (!waiting.isEmpty() && inStore.begin(underWay.get())) {
+        while (!waiting.isEmpty() && inStore.begin(this)) {
             propose();
         }
-        if (isHeldUp() && turnComes.compareAndSet(false, true)) {
+        if (needsTurn() && turnComes.compareAndSet(false, true)) {
             try {
                 inStore.takeTurn(this::takeTurn);
             } catch (Error e) {
@@ -100,15 +99,15 @@ final class Proposals {
         }
     }
 
-    /** Whether something waits, and no entry of the region is under way whose end sees to it. */
-    private boolean isHeldUp() {
-        return !waiting.isEmpty() && underWay.get() == 0;
+    /** Whether something waits, and is not left to the end of an entry of the region. */
+    private boolean needsTurn() {
+        return !waiting.isEmpty() && (underWay.get() == 0 || inStore.hasTime());
     }
 
     private void takeTurn() {
         turnComes.set(false); // before looking, as above
-        while (isHeldUp()) {
-            inStore.beginInTurn();
+        while (needsTurn()) {
+            inStore.beginInTurn(this);
             propose();
         }
     }

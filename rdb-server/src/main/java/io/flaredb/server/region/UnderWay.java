@@ -1,9 +1,16 @@
 package io.flaredb.server.region;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.concurrent.Executor;
-import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 
-/** The entries of clients that are under way in a store, whichever regions they are of. */
+/**
+ * The entries of clients that are under way in a store, whichever regions they are of. Thread-safe.
+ *
+ * <p>A region that has the store to itself proposes at once. Where several are written to, all do
+ * so in turns, also in a store that is idle: else the first of a message's regions would have the
+ * disk for its few writes alone, and all others would wait for that sync before theirs.
+ */
 final class UnderWay {
     /**
      * While one is gathered, others are on their way to the disks and being applied: so many keep a
@@ -11,56 +18,83 @@ final class UnderWay {
      */
     private static final int MOST = 4;
 
-    private final AtomicInteger entries = new AtomicInteger();
-    private final AtomicInteger waiting = new AtomicInteger(); // turns
+    /** Entries of one region in a row, after which it is taken for the only one in use. */
+    static final int IN_A_ROW = 8;
+
     private final Executor turns;
 
+    @GuardedBy("this")
+    private int entries;
+
+    @GuardedBy("this")
+    private int waitingTurns;
+
+    /** Whose the last entry was; null: there was none. */
+    @GuardedBy("this")
+    private @Nullable Proposals latest;
+
+    /** How many more it has to propose until it has the store to itself. */
+    @GuardedBy("this")
+    private int untilAlone;
+
     /**
-     * @param turns runs, soon, what regions propose that have to wait for a busy store; what comes
-     *     together is best run together
+     * @param turns runs, soon, what regions propose that share the store; what comes together is
+     *     best run together
      */
     UnderWay(Executor turns) {
         this.turns = turns;
     }
 
     /**
-     * Whether a region may have one more under way at once: the store has time for it, either no
-     * other region has any or this one has had its turn, and none waits for its own. Then it
-     * counts.
-     *
-     * @param own how many it has
+     * Whether a region may have one more under way at once: it has the store to itself, which has
+     * time for it, and none waits for its turn. Then it counts.
      */
-    boolean begin(int own) {
-        int now = entries.get();
-        return now < MOST
-                && (now == own || own > 0)
-                && waiting.get() == 0
-                && entries.compareAndSet(now, now + 1);
+    synchronized boolean begin(Proposals region) {
+        boolean isAlone = latest == null || (latest == region && untilAlone == 0);
+        if (!isAlone || !hasTime() || waitingTurns > 0) {
+            return false;
+        }
+        beginInTurn(region);
+        return true;
+    }
+
+    /** Whether a region that has one under way may have another. */
+    synchronized boolean hasTime() {
+        return entries < MOST;
     }
 
     /**
-     * Lets a region propose though others keep the store busy. It waits for a thread, which may
-     * have to write and sync entries of others first, but needs none of them committed.
+     * Lets a region propose that may not at once. It waits for a thread, which may have to write
+     * and sync entries of others first, but needs none of them committed.
      *
      * @param proposing calls {@link #beginInTurn} for an entry
      */
     void takeTurn(Runnable proposing) {
-        waiting.incrementAndGet();
+        addWaitingTurns(1);
         turns.execute(() -> {
-            waiting.decrementAndGet();
+            addWaitingTurns(-1);
             proposing.run();
         });
     }
 
-    void beginInTurn() {
-        entries.incrementAndGet();
+    private synchronized void addWaitingTurns(int more) {
+        waitingTurns += more;
     }
 
-    void end() {
-        entries.decrementAndGet();
+    synchronized void beginInTurn(Proposals region) {
+        if (latest != null && latest != region) {
+            untilAlone = IN_A_ROW;
+        }
+        untilAlone = Math.max(0, untilAlone - 1);
+        latest = region;
+        entries++;
     }
 
-    int entries() {
-        return entries.get();
+    synchronized void end() {
+        entries--;
+    }
+
+    synchronized int entries() {
+        return entries;
     }
 }

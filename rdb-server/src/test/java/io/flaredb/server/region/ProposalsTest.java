@@ -53,6 +53,23 @@ class ProposalsTest {
         }
     }
 
+    /** Returns how many there were. */
+    private int runTurns() {
+        int count = 0;
+        for (; !turns.isEmpty(); count++) {
+            turns.remove().run();
+        }
+        return count;
+    }
+
+    /** One write from its beginning to its end. Returns how many turns it took. */
+    private int writeAlone(Proposals region) {
+        region.add(put("alone"), Runnable::run);
+        int count = runTurns();
+        outcomes.getLast().complete(swapped(1));
+        return count;
+    }
+
     private static Applied swapped(long version) {
         return new Applied.Ended(new Fate.First(new Outcome.Swapped(version)));
     }
@@ -136,19 +153,43 @@ class ProposalsTest {
         assertThat(proposed).last().isEqualTo(put("g"));
     }
 
+    /** Or a region whose replicas are far away would do one entry for each round trip. */
     @Test
-    void aRegionThatHasHadItsTurnNeedNotWaitWhileTheStoreHasTime() {
+    void aRegionNeedNotWaitForItsLastEntryWhileTheStoreHasTime() {
         Proposals other = new Proposals(this::propose, inStore);
         other.add(put("a"), Runnable::run);
-        proposals.add(put("b"), Runnable::run);
-        assertThat(proposed).containsExactly(put("a"));
-        turns.remove().run();
 
-        for (String key : List.of("c", "d", "e")) {
+        for (String key : List.of("b", "c", "d", "e")) {
             proposals.add(put(key), Runnable::run);
+            runTurns();
         }
+
         assertThat(proposed).containsExactly(put("a"), put("b"), put("c"), put("d"));
-        assertThat(turns).isEmpty();
+    }
+
+    @Test
+    void regionsThatShareAStoreWaitForTheirTurnsEvenIfItIsIdle() {
+        Proposals other = new Proposals(this::propose, inStore);
+        writeAlone(other);
+        writeAlone(proposals);
+        proposed.clear();
+
+        proposals.add(put("a"), Runnable::run);
+        other.add(put("b"), Runnable::run);
+
+        assertThat(proposed).isEmpty();
+        runTurns();
+        assertThat(proposed).containsExactly(put("a"), put("b"));
+    }
+
+    @Test
+    void aRegionThatIsTheOnlyOneInUseAgainWaitsForNoTurn() {
+        writeAlone(new Proposals(this::propose, inStore));
+        for (int i = 0; i < UnderWay.IN_A_ROW; i++) {
+            assertThat(writeAlone(proposals)).as("turns of write %d", i).isEqualTo(1);
+        }
+
+        assertThat(writeAlone(proposals)).isZero();
     }
 
     /** Or the thread that should run their turns might have no end of work with one region. */
