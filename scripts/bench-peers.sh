@@ -15,6 +15,7 @@
 #   --workloads LIST   put, get, cas, in the order given (get,put,cas)
 #   --peers LIST       which systems, in their order in odd rounds: flaredb, etcd, zookeeper, redis,
 #                      redis-merged, rheakv, bare-raft (all)
+#   --regions LIST     also FlareDB with the same keys in so many regions, say 4,16,64 (only one)
 #   --value-size N     bytes of each value (128)
 #   --keys N           raw keys, and versioned ones (100000, or as many as have 1 GiB of values)
 #   --report FOLDER    where the report and all logs go (a new one in the present folder)
@@ -66,7 +67,7 @@ while [ $# -gt 0 ]; do
             data=$2
             shift
             ;;
-        --peers | --in-flight | --workloads | --report)
+        --peers | --regions | --in-flight | --workloads | --report)
             [ -n "${2-}" ] || wrong "$1 needs a value"
             [ "$1" != --peers ] || peers=$2
             options+=("$1" "$2")

@@ -1,5 +1,9 @@
 package io.flaredb.bench;
 
+import io.flaredb.bytes.Bytes;
+import java.util.List;
+import java.util.stream.IntStream;
+
 /**
  * The keys and values of a load.
  *
@@ -32,5 +36,22 @@ public record DataSet(int keys, int contendedKeys, int valueBytes, long seed) {
             throw new IllegalArgumentException("value size is " + valueBytes + ": 1 and more");
         }
         return Math.max(Math.min(USUAL_KEYS, USUAL_BYTES / valueBytes), mostInFlight);
+    }
+
+    /**
+     * Where to cut the key space so that each region gets the same share of a load. Ascending, and
+     * ASCII.
+     *
+     * @param regions 1 to {@code keys}
+     */
+    public static List<Bytes> splitKeys(int keys, int regions) {
+        if (regions < 1 || regions > keys) {
+            throw new IllegalArgumentException(
+                    "regions is %d: allowed are 1 to %d, one for each key"
+                            .formatted(regions, keys));
+        }
+        return IntStream.range(1, regions)
+                .mapToObj(region -> KeySpace.key((int) ((long) keys * region / regions)))
+                .toList();
     }
 }

@@ -43,12 +43,12 @@ final class KeySpace {
     }
 
     /** 16 bytes. */
-    Bytes key(int number) {
+    static Bytes key(int number) {
         return numbered(KEY, number);
     }
 
     /** 16 bytes. */
-    Bytes contendedKey(int number) {
+    static Bytes contendedKey(int number) {
         return numbered(CONTENDED_KEY, number);
     }
 

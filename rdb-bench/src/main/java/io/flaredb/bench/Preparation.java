@@ -61,7 +61,7 @@ final class Preparation {
         int end = Math.min(space.keys() - number * batchKeys, batchKeys);
         for (int i = 0; i < end; i++) {
             int key = number * batchKeys + i;
-            entries.put(space.key(key), space.value(key));
+            entries.put(KeySpace.key(key), space.value(key));
         }
         return target.putAll(entries);
     }
@@ -81,7 +81,7 @@ final class Preparation {
     }
 
     private CompletableFuture<?> version(int key) {
-        Bytes name = space.key(key);
+        Bytes name = KeySpace.key(key);
         return target.version(name)
                 .thenCompose(found ->
                         found > 0

@@ -91,7 +91,7 @@ final class Slot {
     private CompletableFuture<Answer> scan() {
         int start = random.nextInt(Math.max(1, space.keys() - SCAN_ENTRIES + 1));
         int written = Math.min(SCAN_ENTRIES, space.keys() - start);
-        return target.scan(space.key(start), SCAN_ENTRIES)
+        return target.scan(KeySpace.key(start), SCAN_ENTRIES)
                 .thenApply(entries -> found(entries >= written));
     }
 
@@ -105,7 +105,7 @@ final class Slot {
 
     private CompletableFuture<Answer> swap() {
         int key = number + random.nextInt(ownKeys) * slots;
-        Bytes name = space.key(key);
+        Bytes name = KeySpace.key(key);
         Bytes value = space.value(random);
         // Not known after a failure: the read is then part of the swap.
         CompletableFuture<OptionalLong> swapped =
@@ -125,7 +125,7 @@ final class Slot {
     }
 
     private CompletableFuture<Answer> contendedSwap() {
-        Bytes key = space.contendedKey(random.nextInt(space.contendedKeys()));
+        Bytes key = KeySpace.contendedKey(random.nextInt(space.contendedKeys()));
         Bytes value = space.value(random);
         return target.version(key)
                 .thenCompose(version -> target.swap(key, version, value))
@@ -137,6 +137,6 @@ final class Slot {
     }
 
     private Bytes anyKey() {
-        return space.key(random.nextInt(space.keys()));
+        return KeySpace.key(random.nextInt(space.keys()));
     }
 }

@@ -83,6 +83,7 @@ class BenchScriptsIT {
                         "--no-build",
                         "--quick",
                         "--peers=flaredb",
+                        "--regions=4",
                         "--workloads=put,cas",
                         "--report=" + report,
                         "--data=" + ROOT.resolve("rdb-it/target")); // on a disk, as it wants it
@@ -92,11 +93,11 @@ class BenchScriptsIT {
                 JsonParser.parseString(Files.readString(report.resolve("report.json")))
                         .getAsJsonObject();
         JsonArray results = json.getAsJsonArray("results");
-        assertThat(results).hasSize(2);
+        assertThat(results).hasSize(4);
         assertThat(json.getAsJsonArray("failed")).isEmpty();
         assertThat(report.resolve("report.md"))
                 .content()
-                .contains("| flaredb |", "programs: flaredb ");
+                .contains("| flaredb ", "| flaredb-4-regions |", "programs: flaredb ");
     }
 
     private static Finished run(String script, String... arguments) {

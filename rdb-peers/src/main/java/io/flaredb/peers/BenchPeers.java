@@ -42,6 +42,7 @@ import picocli.CommandLine.Spec;
 final class BenchPeers implements Callable<Integer> {
     private static final String ALL = "flaredb,etcd,zookeeper,redis,redis-merged,rheakv,bare-raft";
 
+    private static final int MOST_REGIONS = 1_024; // their keys fit on a command line
     private static final long PATIENCE_SECONDS = 30;
     private static final double USUAL_WARM_UP_LIMIT_SECONDS = 180;
 
@@ -92,6 +93,12 @@ final class BenchPeers implements Callable<Integer> {
             defaultValue = ALL,
             description = "Which systems, in their order in odd rounds. Default: " + ALL + ".")
     private List<String> peers = new ArrayList<>();
+
+    @Option(
+            names = "--regions",
+            split = ",",
+            description = "Also FlareDB with the same keys in so many regions. Default: only one.")
+    private List<Integer> regions = new ArrayList<>();
 
     @Option(names = "--value-size", description = "Bytes of each value. Default: 128.")
     private int valueSize = 128;
@@ -271,13 +278,13 @@ final class BenchPeers implements Callable<Integer> {
     }
 
     /** In the order asked for. */
-    private List<PeerSystem> systems(Plan plan, Map<String, String> missing) {
+    private List<PeerSystem> askedFor(Plan plan) {
+        Installation installation = new Installation(root, commit, etcd, redis);
         Map<String, PeerSystem> known = new LinkedHashMap<>();
-        new Installation(root, commit, etcd, redis)
-                .systems()
-                .forEach(system -> known.put(system.name(), system));
-        if (Set.copyOf(peers).size() < peers.size()) {
-            throw new IllegalArgumentException("--peers: each once");
+        installation.systems().forEach(system -> known.put(system.name(), system));
+        if (Set.copyOf(peers).size() < peers.size()
+                || Set.copyOf(regions).size() < regions.size()) {
+            throw new IllegalArgumentException("--peers and --regions: each once");
         }
         List<PeerSystem> systems = new ArrayList<>();
         for (String name : peers) {
@@ -286,6 +293,25 @@ final class BenchPeers implements Callable<Integer> {
                 throw new IllegalArgumentException(
                         "--peers " + name + ": known are " + known.keySet());
             }
+            systems.add(system);
+        }
+        int most = Math.min(MOST_REGIONS, plan.keys());
+        for (int count : regions) {
+            if (count < 2 || count > most) {
+                throw new IllegalArgumentException(
+                        "--regions %d: allowed are 2 to %d; flaredb among the peers has one"
+                                .formatted(count, most));
+            }
+            systems.add(installation.withRegions(count, plan.keys()));
+        }
+        return systems;
+    }
+
+    /** Those that are asked for and can be measured. */
+    private List<PeerSystem> systems(Plan plan, Map<String, String> missing) {
+        List<PeerSystem> systems = new ArrayList<>();
+        for (PeerSystem system : askedFor(plan)) {
+            String name = system.name();
             Optional<String> why =
                     plan.cells(system).isEmpty()
                             ? Optional.of("takes none of these loads")

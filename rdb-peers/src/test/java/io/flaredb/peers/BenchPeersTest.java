@@ -28,6 +28,9 @@ class BenchPeersTest {
                 "--workloads=put,put",
                 "--peers=etcd,etcd",
                 "--peers=mongo",
+                "--regions=1",
+                "--regions=1025",
+                "--regions=4,4",
                 "--data=/no/such",
                 "--what"
             })

@@ -1,5 +1,8 @@
 package io.flaredb.peers.system;
 
+import static java.util.stream.Collectors.joining;
+
+import io.flaredb.bytes.Bytes;
 import io.flaredb.peers.load.LoadArguments;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,14 +15,19 @@ import java.util.Optional;
 /** A placement driver and as many servers as nodes, all with what holds by default. */
 final class FlareDbSystem implements PeerSystem {
     private final Installation installation;
+    private final List<Bytes> splitKeys;
 
-    FlareDbSystem(Installation installation) {
+    /**
+     * @param splitKeys where its regions meet, text without commas; none: it has one
+     */
+    FlareDbSystem(Installation installation, List<Bytes> splitKeys) {
         this.installation = installation;
+        this.splitKeys = splitKeys;
     }
 
     @Override
     public String name() {
-        return "flaredb";
+        return splitKeys.isEmpty() ? "flaredb" : "flaredb-" + (splitKeys.size() + 1) + "-regions";
     }
 
     @Override
@@ -49,6 +57,10 @@ final class FlareDbSystem implements PeerSystem {
             List<String> command =
                     command("server", folder.resolve("server-" + i), Ports.address(port));
             command.addAll(List.of("--pd", pd, "--initial-replicas", Integer.toString(nodes)));
+            if (!splitKeys.isEmpty()) {
+                command.add("--initial-regions");
+                command.add(splitKeys.stream().map(Bytes::utf8).collect(joining(",")));
+            }
             Ports.awaitListening(port, processes.start("server-" + i, command, environment()));
         }
         return List.of(pd);

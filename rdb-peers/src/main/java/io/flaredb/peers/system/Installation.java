@@ -1,5 +1,6 @@
 package io.flaredb.peers.system;
 
+import io.flaredb.bench.DataSet;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -22,13 +23,22 @@ public record Installation(
     /** All systems, in the order in which they are measured first. */
     public List<PeerSystem> systems() {
         return List.of(
-                new FlareDbSystem(this),
+                new FlareDbSystem(this, List.of()),
                 new EtcdSystem(this),
                 new ZooKeeperSystem(this),
                 RedisSystem.plain(this),
                 RedisSystem.merged(this),
                 new RheaKvSystem(this),
                 new BareRaftSystem(this));
+    }
+
+    /**
+     * FlareDB with so many regions that share a load evenly.
+     *
+     * @param keys of the load; at least as many
+     */
+    public PeerSystem withRegions(int regions, int keys) {
+        return new FlareDbSystem(this, DataSet.splitKeys(keys, regions));
     }
 
     Path flaredb() {
