@@ -28,8 +28,7 @@ final class Numbering {
      */
     static final long MAX_AGE_MS = TimeUnit.MINUTES.toMillis(5);
 
-    private static final SecureRandom RANDOM = new SecureRandom();
-
+    private final SecureRandom random;
     private final LongSupplier clockMs;
 
     @GuardedBy("this")
@@ -42,16 +41,18 @@ final class Numbering {
     private volatile Session current;
 
     /**
+     * @param random of the sessions' ids
      * @param clockMs milliseconds since 1970; need not be right
      */
-    Numbering(LongSupplier clockMs) {
+    Numbering(SecureRandom random, LongSupplier clockMs) {
+        this.random = random;
         this.clockMs = clockMs;
         this.current = begin(0);
     }
 
     private Session begin(long notBeforeMs) {
         long nowMs = clockMs.getAsLong();
-        return new Session(RANDOM.nextLong(), Math.max(nowMs, notBeforeMs), nowMs);
+        return new Session(random.nextLong(), Math.max(nowMs, notBeforeMs), nowMs);
     }
 
     /** A number for a new write, in flight until {@link WriteNumber#done}. */

@@ -6,6 +6,7 @@ import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
 import io.flaredb.proto.kv.RequestId;
+import java.security.SecureRandom;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -24,6 +25,7 @@ final class Writes {
     private final StoreCalls stores;
     private final RegionCalls regions;
     private final RetryLoop retry;
+    private final SecureRandom random = new SecureRandom(); // slow to make: not in a write's time
 
     /**
      * By region. Each stores the outcomes of neighbouring numbers in one record, and remembers them
@@ -71,9 +73,11 @@ final class Writes {
     }
 
     private WriteNumber nextNumber(Route route) {
-        return numberings
-                .computeIfAbsent(route.regionId(), id -> new Numbering(System::currentTimeMillis))
-                .next();
+        return numberings.computeIfAbsent(route.regionId(), id -> newNumbering()).next();
+    }
+
+    private Numbering newNumbering() {
+        return new Numbering(random, System::currentTimeMillis);
     }
 
     /** One write. Its attempts begin one after the other, so fields need no lock. */

@@ -2,6 +2,7 @@ package io.flaredb.client.remote;
 
 import static org.jetbrains.lincheck.datastructures.ManagedStrategyGuaranteeKt.forClasses;
 
+import java.security.SecureRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jetbrains.lincheck.datastructures.IntGen;
 import org.jetbrains.lincheck.datastructures.ModelCheckingOptions;
@@ -19,7 +20,8 @@ class NumberingLincheckTest {
     /** Public, as everything in it, since Lincheck makes and calls it by reflection. */
     public static class Writes {
         private final AtomicLong clock = new AtomicLong(); // so that each session has its own start
-        private final Numbering numbering = new Numbering(clock::incrementAndGet);
+        private final Numbering numbering =
+                new Numbering(new SecureRandom(), clock::incrementAndGet);
         private final Session first = numbering.next().session();
 
         @Operation

@@ -3,6 +3,7 @@ package io.flaredb.client.remote;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.proto.kv.RequestId;
+import java.security.SecureRandom;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -21,7 +22,7 @@ class NumberingTest {
     private static final long NOW_MS = 1_000;
 
     private final AtomicLong clockMs = new AtomicLong(NOW_MS);
-    private final Numbering numbering = new Numbering(clockMs::get);
+    private final Numbering numbering = new Numbering(new SecureRandom(), clockMs::get);
 
     private List<WriteNumber> take(int count) {
         return Stream.generate(numbering::next).limit(count).toList();
