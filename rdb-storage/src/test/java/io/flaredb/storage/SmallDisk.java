@@ -1,5 +1,6 @@
 package io.flaredb.storage;
 
+import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assertions.fail;
 import static org.junit.jupiter.api.Assumptions.abort;
 
@@ -62,11 +63,13 @@ final class SmallDisk implements AutoCloseable {
         }
     }
 
+    /** Fails if a file on it stays open; for a moment the disk may be busy without that. */
     @Override
-    public void close() throws Exception {
-        if (run("umount", mountPoint) != 0) {
-            throw new IOException("cannot unmount " + mountPoint);
-        }
+    public void close() {
+        await("unmounting " + mountPoint)
+                .pollInSameThread()
+                .atMost(30, TimeUnit.SECONDS)
+                .until(() -> run("umount", mountPoint) == 0);
     }
 
     private static int run(Object... command) throws Exception {
