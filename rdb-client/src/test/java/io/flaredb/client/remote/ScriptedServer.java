@@ -11,11 +11,17 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.util.List;
+import java.util.Random;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** A real gRPC server on a loopback port that can go away and come back. */
 final class ScriptedServer implements AutoCloseable {
+    // Below Linux's ephemeral ports, which anybody may be given meanwhile.
+    private static final int FIRST_PORT = 10_240;
+    private static final int PORTS = 20_000;
+    private static final AtomicInteger NEXT_PORT = new AtomicInteger(new Random().nextInt(PORTS));
+
     /** How many were made since the first start. */
     final AtomicInteger connections = new AtomicInteger();
 
@@ -33,13 +39,22 @@ final class ScriptedServer implements AutoCloseable {
         return new ScriptedServer(List.of(services), freePort());
     }
 
-    /** A port nobody listens on. */
-    static int freePort() {
-        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return socket.getLocalPort();
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
+    /**
+     * A port nobody listens on, and none that another server here has had: the client of one that
+     * is away would be answered by the server of a test that runs beside it.
+     */
+    private static int freePort() {
+        IOException last = null;
+        for (int i = 0; i < PORTS; i++) {
+            int port = FIRST_PORT + NEXT_PORT.getAndIncrement() % PORTS;
+            try (ServerSocket socket = new ServerSocket()) {
+                socket.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), port));
+                return port;
+            } catch (IOException taken) {
+                last = taken;
+            }
         }
+        throw new IllegalStateException("no port is free", last);
     }
 
     private Server listen() {
