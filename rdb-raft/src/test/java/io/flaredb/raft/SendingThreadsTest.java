@@ -27,7 +27,6 @@ class SendingThreadsTest {
         }
     }
 
-    /** But for what an election sends, should there be one. */
     @Test
     void noThreadIsWokenToSendAnEntry() {
         int writes = 50;
@@ -38,6 +37,7 @@ class SendingThreadsTest {
                 cluster.stores.put(id, new TestStore(folder, cluster.options(id), addresses));
             }
             cluster.startAll(TestCluster.REGION, 1, 2, 3);
+            cluster.keepLeader();
             cluster.put("first", "x");
             addresses.askedBy.clear();
             for (int i = 0; i < writes; i++) {

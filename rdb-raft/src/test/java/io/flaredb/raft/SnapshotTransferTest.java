@@ -44,6 +44,7 @@ class SnapshotTransferTest {
     private void startThree(long sendBytesPerSecond, int snapshotAfterEntries) {
         cluster = new TestCluster(dir, snapshotAfterEntries, sendBytesPerSecond);
         cluster.startAll(TestCluster.REGION, 1, 2, 3);
+        cluster.keepLeader();
     }
 
     private long leaderId() {
@@ -58,20 +59,13 @@ class SnapshotTransferTest {
         }
     }
 
-    /** One after the other and with retries: so much at once can cost a slow leader its place. */
-    private void putEach(String prefix, int count) {
-        for (int i = 0; i < count; i++) {
-            cluster.put(prefix + i, VALUE);
-        }
-    }
-
     /** Leaves a follower behind a log that is cut. */
     private long followerLeftBehind() {
-        putEach("old", 50);
+        cluster.putMany("old", 50, VALUE);
         long behind = leaderId() % 3 + 1;
         cluster.awaitValue(behind, "old49", VALUE);
         cluster.stop(behind);
-        putEach("new", 300);
+        cluster.putMany("new", 300, VALUE);
         cluster.cutLogs();
         return behind;
     }

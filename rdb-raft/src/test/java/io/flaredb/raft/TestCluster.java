@@ -3,6 +3,8 @@ package io.flaredb.raft;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.awaitility.Awaitility.await;
 
+import com.alipay.sofa.jraft.Node;
+import com.alipay.sofa.jraft.NodeManager;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.rpc.HostAndPort;
@@ -29,6 +31,9 @@ final class TestCluster implements AutoCloseable {
     static final Duration DEADLINE = Duration.ofSeconds(60);
 
     static final RaftTiming QUICK = new RaftTiming(Duration.ofMillis(500), Duration.ofMillis(500));
+
+    /** Longer than any pause of a busy machine. */
+    private static final Duration PATIENT = Duration.ofSeconds(20);
 
     final long clusterId = ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE);
     final Map<Long, HostAndPort> addresses = new ConcurrentHashMap<>();
@@ -111,6 +116,33 @@ final class TestCluster implements AutoCloseable {
         return soon().until(() -> leaderNow(region), found -> found != null);
     }
 
+    /**
+     * Waits for a leader, which then stays until it hands over. Else a pause of half a second, to
+     * collect garbage say, has another elected.
+     */
+    void keepLeader() {
+        soon().until(() -> {
+            electAfter(QUICK.electionTimeout());
+            RaftGroup<Long> leader = leader();
+            electAfter(PATIENT);
+            return isFollowedByAll(leader);
+        });
+    }
+
+    /** Sets the election timeout of the replicas that run. */
+    void electAfter(Duration silence) {
+        replicas().forEach(node -> node.resetElectionTimeoutMs((int) silence.toMillis()));
+    }
+
+    private boolean isFollowedByAll(RaftGroup<Long> leader) {
+        return replicas().stream()
+                .allMatch(node -> Names.of(leader.self()).equals(node.getLeaderId()));
+    }
+
+    private List<Node> replicas() {
+        return NodeManager.getInstance().getNodesByGroupId(Names.group(clusterId, REGION));
+    }
+
     /** Asks at once, then often: most conditions here hold already. */
     private static ConditionFactory soon() {
         return await().atMost(DEADLINE)
@@ -154,7 +186,10 @@ final class TestCluster implements AutoCloseable {
         });
     }
 
-    /** Puts so many keys, numbered from 0 behind a prefix, many at a time; waits for all. */
+    /**
+     * Puts so many keys, numbered from 0 behind a prefix, many at a time; waits for all. Of several
+     * replicas the leader has to be {@linkplain #keepLeader kept}.
+     */
     void putMany(String prefix, int count, String value) {
         RaftGroup<Long> leader = leader();
         List<CompletableFuture<Long>> window = new ArrayList<>();

@@ -36,6 +36,7 @@ class ThreeReplicasTest {
 
     private void startThree() {
         cluster.startAll(TestCluster.REGION, 1, 2, 3);
+        cluster.keepLeader();
     }
 
     private long followerId() {
@@ -125,6 +126,7 @@ class ThreeReplicasTest {
     void goesOnWithoutItsLeaderAndTakesItBack() {
         startThree();
         cluster.putMany("before", 300, "v");
+        cluster.electAfter(TestCluster.QUICK.electionTimeout());
         long lost = cluster.leader().self().storeId();
         cluster.stop(lost);
         cluster.put("meanwhile", "1");
@@ -155,6 +157,7 @@ class ThreeReplicasTest {
                 cluster.stop(id);
             }
         }
+        cluster.electAfter(TestCluster.QUICK.electionTimeout());
         assertThatThrownBy(() -> leader.readIndex(RaftGroup.Consistency.READ_INDEX).join())
                 .hasCauseInstanceOf(RaftFailure.class);
         await().atMost(TestCluster.DEADLINE)

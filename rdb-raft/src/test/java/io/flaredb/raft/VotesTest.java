@@ -30,6 +30,7 @@ class VotesTest {
     void start() {
         cluster = new TestCluster(dir, 1_000_000);
         cluster.startAll(TestCluster.REGION, 1, 2, 3);
+        cluster.keepLeader();
         cluster.put("a", "1");
     }
 
