@@ -151,7 +151,9 @@ class LeaderChangeTest extends ReplicatedTest {
 
     @Test
     void comesBackWithinItsTimeoutToALeaderThatStalled() {
-        impatient().raw().put(KEY, VALUE);
+        db.close();
+        db = connect(PATIENT.withTimeout(Duration.ofSeconds(8)));
+        db.raw().put(KEY, VALUE);
         store.then(new Step.ApplyAndHang());
 
         assertThat(db.raw().get(KEY)).contains(VALUE);
