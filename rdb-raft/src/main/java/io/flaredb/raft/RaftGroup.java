@@ -364,6 +364,11 @@ public final class RaftGroup<R> implements AutoCloseable {
         return machine;
     }
 
+    /** As of the last time it came to lead, or the members changed. */
+    boolean isOnlyVoter() {
+        return needed;
+    }
+
     void become(GroupState next) {
         if (state.role() == GroupState.Role.FAILED) {
             return;

@@ -55,6 +55,7 @@ public final class RaftHost implements AutoCloseable {
     private final Elections elections;
     private final RaftService service;
     private final RegionSending sending;
+    private final JointCuts jointCuts = new JointCuts();
     private final Map<RegionId, RaftGroup<?>> groups = new ConcurrentHashMap<>();
 
     private RaftHost(
@@ -121,15 +122,17 @@ public final class RaftHost implements AutoCloseable {
                         onFatal,
                         () -> {
                             fetch.close();
+                            jointCuts.remove(region);
                             groups.remove(region);
                         });
         if (groups.putIfAbsent(region, group) != null) {
             throw new IllegalStateException("region " + region + " runs here already");
         }
         RegionSnapshots snapshots =
-                new RegionSnapshots(region, engine.replicas(), options, fetch, onFatal);
+                new RegionSnapshots(region, engine.replicas(), options, fetch, jointCuts, onFatal);
         snapshots.whenDue(
                 () -> group.snapshot().whenComplete((done, failure) -> snapshots.saved()));
+        jointCuts.add(group, snapshots);
         if (engine.replicas().isInstalling(region)) {
             group.startAfter(
                     new RegionRestore(

@@ -8,7 +8,8 @@ import java.time.Duration;
  * @param clusterId unsigned, not 0; groups of different clusters never hear each other
  * @param storeId this store, unsigned, not 0
  * @param snapshotAfterEntries applied entries after which the log is cut again, if it has not grown
- *     by 64 MiB before; at least 1
+ *     by 64 MiB before, or, where it has no other replica, the store's logs together have; at least
+ *     1
  * @param sendBytesPerSecond most that this store sends to replicas that start anew, together; at
  *     least 1
  */

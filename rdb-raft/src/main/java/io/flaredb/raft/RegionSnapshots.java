@@ -12,7 +12,9 @@ import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import io.flaredb.storage.RaftLog;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.Replicas;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -27,7 +29,14 @@ final class RegionSnapshots implements SnapshotStorage {
     private static final Logger LOG = LoggerFactory.getLogger(RegionSnapshots.class);
 
     /** Applied bytes after which the log is cut again, however few entries they are. */
-    private static final long AFTER_BYTES = 64L << 20;
+    static final long AFTER_BYTES = 64L << 20;
+
+    /** Applied bytes that are worth the two syncs of a cut. */
+    private static final long LEAST_BYTES = 1 << 20;
+
+    /** Waits a moment: regions that are cut at the same time then need one flush. */
+    private static final Executor FLUSH_SOON =
+            CompletableFuture.delayedExecutor(20, TimeUnit.MILLISECONDS, LibraryThreads::flush);
 
     /** As many times what is usual may the log become while a follower is sent the records. */
     private static final int MOST_HELD = 64;
@@ -37,12 +46,13 @@ final class RegionSnapshots implements SnapshotStorage {
     private final Replicas replicas;
     private final RaftOptions options;
     private final RegionFetch fetch;
+    private final JointCuts jointCuts;
     private final Consumer<Throwable> onFatal;
-    private final AtomicBoolean asked = new AtomicBoolean();
     private final AtomicInteger installing = new AtomicInteger();
     private Runnable saveSoon = () -> {};
 
-    // Apply thread only.
+    // Guarded by this.
+    private boolean asked;
     private long entriesSince;
     private long bytesSince;
 
@@ -54,12 +64,14 @@ final class RegionSnapshots implements SnapshotStorage {
             Replicas replicas,
             RaftOptions options,
             RegionFetch fetch,
+            JointCuts jointCuts,
             Consumer<Throwable> onFatal) {
         this.region = region;
         this.log = replicas.log(region);
         this.replicas = replicas;
         this.options = options;
         this.fetch = fetch;
+        this.jointCuts = jointCuts;
         this.onFatal = onFatal;
     }
 
@@ -75,21 +87,33 @@ final class RegionSnapshots implements SnapshotStorage {
         return installing;
     }
 
-    /**
-     * Counts what was applied and asks for a snapshot when enough has come together. Not while a
-     * follower is being sent the records, unless much more has or the disk is short: the log would
-     * be cut behind what it is sent, so that it would need all of it again, and under load for
-     * ever.
-     */
+    /** Counts what was applied and asks for a snapshot when enough has come together. */
     void applied(int entries, long bytes) {
-        entriesSince += entries;
-        bytesSince += bytes;
-        boolean due =
-                isSince(1)
-                        && (installing.get() == 0
-                                || isSince(MOST_HELD)
-                                || !replicas.hasAmpleSpace());
-        if (due && asked.compareAndSet(false, true)) {
+        synchronized (this) {
+            entriesSince += entries;
+            bytesSince += bytes;
+            if (isSince(1)) {
+                cut();
+            }
+        }
+        jointCuts.applied(bytes);
+    }
+
+    /** Asks for a snapshot before it is due, unless next to nothing was applied since the last. */
+    synchronized void cutEarly() {
+        if (bytesSince >= LEAST_BYTES) {
+            cut();
+        }
+    }
+
+    /**
+     * Not while a follower is being sent the records, unless much more than usual has come together
+     * or the disk is short: the log would be cut behind what it is sent, so that it would need all
+     * of it again, and under load for ever.
+     */
+    private void cut() {
+        if (!asked && (installing.get() == 0 || isSince(MOST_HELD) || !replicas.hasAmpleSpace())) {
+            asked = true;
             entriesSince = 0;
             bytesSince = 0;
             // Not from here: the library would wait for this very thread.
@@ -102,13 +126,13 @@ final class RegionSnapshots implements SnapshotStorage {
                 || bytesSince / times >= AFTER_BYTES;
     }
 
-    void saved() {
-        asked.set(false);
+    synchronized void saved() {
+        asked = false;
     }
 
     /** Makes everything up to {@code index} durable, then lets the library note it. */
     void save(long index, Closure done) {
-        LibraryThreads.flush(() -> done.run(flushed(index)));
+        FLUSH_SOON.execute(() -> done.run(flushed(index)));
     }
 
     private Status flushed(long index) {

@@ -1,0 +1,44 @@
+package io.flaredb.raft;
+
+import io.flaredb.storage.RegionId;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
+
+/**
+ * Cuts the logs of a store's regions by what it has applied of them all. Their entries lie in the
+ * same files, which are used again only while these are few: sixteen logs that are each cut by
+ * their own length fill gigabytes of new files.
+ *
+ * <p>Only of regions that have no other replica. One that is away catches up from the log, and the
+ * shorter that is, the sooner it needs the whole region.
+ *
+ * <p>Thread-safe; never blocks.
+ */
+final class JointCuts {
+    private final Map<RegionId, Region> regions = new ConcurrentHashMap<>();
+    private final AtomicLong appliedBytes = new AtomicLong();
+
+    private record Region(RaftGroup<?> group, RegionSnapshots snapshots) {}
+
+    void add(RaftGroup<?> group, RegionSnapshots snapshots) {
+        regions.put(group.region(), new Region(group, snapshots));
+    }
+
+    void remove(RegionId region) {
+        regions.remove(region);
+    }
+
+    /** Counts what any region has applied. */
+    void applied(long bytes) {
+        long sum = appliedBytes.addAndGet(bytes);
+        if (sum % RegionSnapshots.AFTER_BYTES >= bytes) { // it has passed no multiple of that
+            return;
+        }
+        for (Region region : regions.values()) {
+            if (region.group.isOnlyVoter()) {
+                region.snapshots.cutEarly();
+            }
+        }
+    }
+}
