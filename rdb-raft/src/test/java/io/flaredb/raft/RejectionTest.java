@@ -12,8 +12,10 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Isolated;
 
 /** The library loses log entries if its threads reject work; then nobody may go on as if not. */
+@Isolated("every store of the process is told of the rejection, and whoever awaits anything")
 class RejectionTest {
     @TempDir Path dir;
 

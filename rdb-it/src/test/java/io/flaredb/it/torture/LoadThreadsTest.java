@@ -8,7 +8,9 @@ import io.flaredb.it.torture.Problems.Kind;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Isolated;
 
+@Isolated("a thread ends by an exception, which fails whoever awaits anything in the process")
 class LoadThreadsTest {
     private static final double PER_SECOND = 1_000;
 
