@@ -110,12 +110,23 @@ class SingleReplicaTest {
         cluster.close();
         cluster = new TestCluster(dir, 300);
         cluster.startAll(TestCluster.REGION, 1);
-        for (int i = 0; i < 50 && log().firstIndex() <= 200; i++) {
-            cluster.putMany("a", 200, "v");
-            cluster.store(1).engine.replicas().flush(); // so that nothing is applied again
-            restart();
-        }
-        assertThat(log().firstIndex()).isGreaterThan(200);
+        putBeforeAndAfterARestart(160);
+        await().atMost(TestCluster.DEADLINE).until(() -> log().snapshot() != null);
+        flushAndRestart();
+        putBeforeAndAfterARestart(160);
+        await().atMost(TestCluster.DEADLINE).until(() -> log().firstIndex() > 200);
+    }
+
+    private void putBeforeAndAfterARestart(int each) {
+        cluster.putMany("a", each, "v");
+        flushAndRestart();
+        cluster.putMany("a", each, "v");
+    }
+
+    /** So that nothing is applied again. */
+    private void flushAndRestart() {
+        cluster.store(1).engine.replicas().flush();
+        restart();
     }
 
     @Test
