@@ -92,7 +92,9 @@ class LaggingDescriptorTest {
         RegionPeer leader = stores.leader();
         leader.endHandOver();
         RegionChanges.describe(leader);
-        await().atMost(TestStores.DEADLINE).untilAsserted(voter::checkIsMember);
+        await().atMost(TestStores.DEADLINE)
+                .ignoreException(RegionException.class)
+                .untilAsserted(voter::checkIsMember);
     }
 
     @Test
