@@ -32,7 +32,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(60)
 class CommandQueueTest {
     private static final long LONG_NANOS = TimeUnit.SECONDS.toNanos(60);
-    private static final long SHORT_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+    private static final long SHORT_NANOS = RemoteTest.IMPATIENT.timeout().toNanos();
 
     private final ScriptedStore store = new ScriptedStore();
     private final Channels channels = new Channels();

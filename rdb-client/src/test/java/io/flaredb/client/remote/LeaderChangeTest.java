@@ -261,7 +261,7 @@ class LeaderChangeTest extends ReplicatedTest {
                             "store 3 at "
                                     + thirdServer.address()
                                     + " does not lead region 1 and knows of no leader")
-                    .hasMessageEndingWith(" (gave up after 1 s)");
+                    .hasMessageEndingWith(" (gave up after 3 s)");
         }
     }
 
@@ -315,7 +315,7 @@ class LeaderChangeTest extends ReplicatedTest {
                                 + placementServer.address()
                                 + " tells of store 1: address \"with_underscore:20160\":"
                                 + " \"with_underscore\" is neither an IP address nor a name of"
-                                + " letters, digits, hyphens and dots (gave up after 1 s)");
+                                + " letters, digits, hyphens and dots (gave up after 3 s)");
     }
 
     @Test

@@ -42,7 +42,7 @@ class PlacementDriverAwayTest extends RemoteTest {
                         "placement driver at "
                                 + placementServer.address()
                                 + " cannot be reached: connection refused"
-                                + " (gave up after 1 s)");
+                                + " (gave up after 3 s)");
     }
 
     @Test
@@ -111,7 +111,7 @@ class PlacementDriverAwayTest extends RemoteTest {
 
         assertThatThrownBy(() -> impatient().raw().get(KEY))
                 .isInstanceOf(UnavailableException.class)
-                .hasMessage("cluster 77 has no store yet (gave up after 1 s)");
+                .hasMessage("cluster 77 has no store yet (gave up after 3 s)");
     }
 
     @Test

@@ -76,7 +76,7 @@ class ReadRetryTest extends RemoteTest {
                 .hasMessage(
                         "store 1 at "
                                 + storeServer.address()
-                                + " has not answered (gave up after 1 s)");
+                                + " has not answered (gave up after 3 s)");
     }
 
     @Test

@@ -66,7 +66,7 @@ class RegionErrorTest extends RemoteTest {
         }
         assertThatThrownBy(() -> db.raw().put(KEY, VALUE))
                 .isInstanceOf(UnavailableException.class)
-                .hasMessage("store 1 at " + storeServer.address() + " is busy (gave up after 1 s)");
+                .hasMessage("store 1 at " + storeServer.address() + " is busy (gave up after 3 s)");
     }
 
     @Test
@@ -104,7 +104,7 @@ class RegionErrorTest extends RemoteTest {
                         "store 1 at "
                                 + storeServer.address()
                                 + " belongs to cluster 5: this client works with cluster 77"
-                                + " (gave up after 1 s)");
+                                + " (gave up after 3 s)");
     }
 
     @Test

@@ -12,9 +12,12 @@ abstract class RemoteTest {
     static final Bytes KEY = Bytes.utf8("k");
     static final Bytes VALUE = Bytes.utf8("v");
 
-    /** Ends soon what a test expects to fail at its deadline; never reached by anything else. */
+    /**
+     * Ends soon what a test expects to fail at its deadline. Before that the client must have
+     * connected and been heard, which takes a loaded machine more than a second.
+     */
     static final FlareDbOptions IMPATIENT =
-            FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(1));
+            FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(3));
 
     /** What a loaded machine does not exceed. */
     static final FlareDbOptions PATIENT =

@@ -55,7 +55,7 @@ class ResolveTest extends RemoteTest {
         store.fromNowOn(what);
         OutcomeUnknownException unknown =
                 catchThrowableOfType(OutcomeUnknownException.class, write::run);
-        assertThat(unknown).hasMessageEndingWith(" (gave up after 1 s)");
+        assertThat(unknown).hasMessageEndingWith(" (gave up after 3 s)");
         store.fromNowOn(WELL);
         return unknown;
     }

@@ -171,7 +171,7 @@ class TimestampStreamTest extends RemoteTest {
                 .hasMessage(
                         "placement driver at "
                                 + placementServer.address()
-                                + " has not answered (gave up after 1 s)");
+                                + " has not answered (gave up after 3 s)");
         placement.timestamps = placement::grow;
         assertThat(db.tso().next()).isPositive(); // on a new stream
     }
@@ -271,7 +271,7 @@ class TimestampStreamTest extends RemoteTest {
                         "placement driver at "
                                 + placementServer.address()
                                 + " cannot be reached: connection refused"
-                                + " (gave up after 1 s)");
+                                + " (gave up after 3 s)");
     }
 
     private static void awaitUninterruptibly(CountDownLatch latch) {

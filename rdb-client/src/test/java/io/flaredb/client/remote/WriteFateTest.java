@@ -43,7 +43,7 @@ class WriteFateTest extends RemoteTest {
                 .hasMessage(
                         "store 1 at "
                                 + storeServer.address()
-                                + " cannot be reached: connection refused (gave up after 1 s)");
+                                + " cannot be reached: connection refused (gave up after 3 s)");
     }
 
     @ParameterizedTest
@@ -69,7 +69,7 @@ class WriteFateTest extends RemoteTest {
                         "the write was sent and may have happened, or may still happen: store 1"
                                 + " at "
                                 + storeServer.address()
-                                + " failed: INTERNAL: lost (gave up after 1 s)");
+                                + " failed: INTERNAL: lost (gave up after 3 s)");
     }
 
     @Test
