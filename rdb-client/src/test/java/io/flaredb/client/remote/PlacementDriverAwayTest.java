@@ -159,6 +159,7 @@ class PlacementDriverAwayTest extends RemoteTest {
 
     @Test
     void looksUpOnceForAllWhoMissTheSameRegion() {
+        db.tso().next(); // it is connected: the look-up is not slow for that, and made again
         List<CompletableFuture<Optional<Bytes>>> gets =
                 java.util.stream.IntStream.range(0, 100)
                         .mapToObj(i -> db.raw().async().get(Bytes.utf8("key" + i)))

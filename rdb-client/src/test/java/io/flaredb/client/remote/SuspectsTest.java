@@ -16,10 +16,11 @@ class SuspectsTest {
         suspects.addHanging(1, TIMEOUT_NANOS);
         suspects.addHanging(2, TIMEOUT_NANOS);
         suspects.clear(1, 7);
+        boolean otherStore = suspects.contains(2, 7); // at once: it passes within a second
 
         assertThat(suspects.contains(1, 7)).isFalse();
         assertThat(suspects.contains(1, 8)).isFalse();
-        assertThat(suspects.contains(2, 7)).isTrue();
+        assertThat(otherStore).isTrue();
     }
 
     @Test
