@@ -126,12 +126,14 @@ public final class RetryLoop implements AutoCloseable {
             }
         }
 
-        /** Closing ends pauses early. */
-        private void pauseOver() {
+        /** Closing ends pauses early, and a process that stood still ends them late. */
+        private void pauseOver(RetryableException why) {
             if (closed) {
                 fail(clientClosed());
-            } else {
+            } else if (isTimeFor(0)) {
                 tryOnce();
+            } else {
+                giveUp(why);
             }
         }
 
@@ -217,14 +219,16 @@ public final class RetryLoop implements AutoCloseable {
             long pauseNanos = failed.pauseNanos() + backoff.nextPauseNanos();
             if (!isTimeFor(pauseNanos)) {
                 // An attempt that the deadline cut off knows less than the one before it.
-                RetryableException why = deadline.isOver() && before != null ? before : failed;
-                failUnlessAnswered(
-                        new UnavailableException(why.getMessage() + deadline.gaveUp(), why));
+                giveUp(deadline.isOver() && before != null ? before : failed);
             } else {
                 hops = 0;
                 before = failed;
-                timer.after(pauseNanos, this::pauseOver);
+                timer.after(pauseNanos, () -> pauseOver(failed));
             }
+        }
+
+        private void giveUp(RetryableException why) {
+            failUnlessAnswered(new UnavailableException(why.getMessage() + deadline.gaveUp(), why));
         }
     }
 

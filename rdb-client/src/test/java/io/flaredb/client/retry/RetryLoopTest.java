@@ -78,6 +78,19 @@ class RetryLoopTest {
                 .hasMessage("busy (gave up after 30 s)");
     }
 
+    /** After a garbage collection, say. A write that was refused would end as unknown. */
+    @Test
+    void beginsNoAttemptAfterAPauseThatEndedTooLateForOne() {
+        Deadline soon = Deadline.after(Duration.ofSeconds(1));
+        long tooLittle = TimeUnit.MILLISECONDS.toNanos(90);
+        timer.after(0, () -> await().until(() -> soon.remainingNanos() < tooLittle));
+
+        assertThatThrownBy(retry.run(soon, failing(new RetryableException("busy")))::join)
+                .cause()
+                .isInstanceOf(UnavailableException.class)
+                .hasMessage("busy (gave up after 1 s)");
+    }
+
     @Test
     void tellsOfTheFailureBeforeTheOneThatTheDeadlineCutOff() {
         Deadline soon = Deadline.after(Duration.ofMillis(100));
