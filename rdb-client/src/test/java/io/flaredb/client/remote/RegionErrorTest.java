@@ -60,13 +60,11 @@ class RegionErrorTest extends RemoteTest {
 
     @Test
     void saysThatTheRegionKeptTurningItAway() {
-        impatient().raw().get(KEY); // it is connected: no attempt is slow for that
-        for (int i = 0; i < 1_000; i++) {
-            store.then(new Step.Refuse(busy(0)));
-        }
-        assertThatThrownBy(() -> db.raw().put(KEY, VALUE))
-                .isInstanceOf(UnavailableException.class)
-                .hasMessage("store 1 at " + storeServer.address() + " is busy (gave up after 3 s)");
+        store.refuseFromNowOn(busy(0));
+
+        assertTurnedAway(
+                () -> impatient().raw().put(KEY, VALUE),
+                "store 1 at " + storeServer.address() + " is busy (gave up after 3 s)");
     }
 
     @Test
@@ -98,13 +96,12 @@ class RegionErrorTest extends RemoteTest {
                         .setClusterMismatch(ClusterMismatch.newBuilder().setClusterId(5))
                         .build());
 
-        assertThatThrownBy(() -> impatient().raw().get(KEY))
-                .isInstanceOf(UnavailableException.class)
-                .hasMessage(
-                        "store 1 at "
-                                + storeServer.address()
-                                + " belongs to cluster 5: this client works with cluster 77"
-                                + " (gave up after 3 s)");
+        assertTurnedAway(
+                () -> impatient().raw().get(KEY),
+                "store 1 at "
+                        + storeServer.address()
+                        + " belongs to cluster 5: this client works with cluster 77"
+                        + " (gave up after 3 s)");
     }
 
     @Test

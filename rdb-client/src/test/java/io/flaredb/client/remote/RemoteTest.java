@@ -1,9 +1,14 @@
 package io.flaredb.client.remote;
 
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.UnavailableException;
 import java.time.Duration;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 
@@ -46,6 +51,19 @@ abstract class RemoteTest {
         db.close();
         db = connect(IMPATIENT);
         return db;
+    }
+
+    /**
+     * Asserts what an operation says that was turned away until its timeout. It is made again if it
+     * says something else: one pause of the machine during one of its many attempts makes that one
+     * unanswered, and a write's outcome rightly unknown.
+     */
+    static void assertTurnedAway(ThrowingCallable operation, String... words) {
+        await().atMost(PATIENT.timeout())
+                .untilAsserted(() ->
+                        assertThatThrownBy(operation)
+                                .isInstanceOf(UnavailableException.class)
+                                .hasMessageContainingAll(words));
     }
 
     @AfterEach

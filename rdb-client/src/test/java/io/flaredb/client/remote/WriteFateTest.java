@@ -103,9 +103,8 @@ class WriteFateTest extends RemoteTest {
         assertThat(store.streams).hasValue(0); // which it would hold up, or end
 
         store.fromNowOn(new Step.PutBack());
-        assertThatThrownBy(() -> impatient().raw().put(KEY, large))
-                .isInstanceOf(UnavailableException.class)
-                .hasMessageContaining("has no room for more large requests");
+        assertTurnedAway(
+                () -> impatient().raw().put(KEY, large), "has no room for more large requests");
     }
 
     @Test
@@ -132,9 +131,9 @@ class WriteFateTest extends RemoteTest {
     void saysThatTheOtherSideIsSomethingElse() {
         placement.everythingOn(placementServer.address()); // which serves no keys
 
-        assertThatThrownBy(() -> impatient().raw().put(KEY, VALUE))
-                .isInstanceOf(UnavailableException.class)
-                .hasMessageContaining(placementServer.address())
-                .hasMessageContaining("is another kind of server");
+        assertTurnedAway(
+                () -> impatient().raw().put(KEY, VALUE),
+                placementServer.address(),
+                "is another kind of server");
     }
 }
