@@ -246,22 +246,19 @@ class LeaderChangeTest extends ReplicatedTest {
 
         for (Runnable operation :
                 List.<Runnable>of(() -> db.raw().get(KEY), () -> db.raw().put(KEY, VALUE))) {
-            assertThatThrownBy(operation::run)
-                    .isInstanceOf(UnavailableException.class)
-                    .hasMessageStartingWith("no leader of region 1 answers: store ")
-                    .hasMessageContaining(
-                            "store 1 at "
-                                    + storeServer.address()
-                                    + " cannot be reached: connection refused")
-                    .hasMessageContaining(
-                            "store 2 at "
-                                    + secondServer.address()
-                                    + " cannot be reached: connection refused")
-                    .hasMessageContaining(
-                            "store 3 at "
-                                    + thirdServer.address()
-                                    + " does not lead region 1 and knows of no leader")
-                    .hasMessageEndingWith(" (gave up after 3 s)");
+            assertTurnedAway(
+                    operation::run,
+                    "no leader of region 1 answers: store ",
+                    "store 1 at "
+                            + storeServer.address()
+                            + " cannot be reached: connection refused",
+                    "store 2 at "
+                            + secondServer.address()
+                            + " cannot be reached: connection refused",
+                    "store 3 at "
+                            + thirdServer.address()
+                            + " does not lead region 1 and knows of no leader",
+                    " (gave up after 3 s)");
         }
     }
 

@@ -68,8 +68,7 @@ class TimestampStreamTest extends RemoteTest {
                     awaitUninterruptibly(letGo);
                     return placement.grow(request);
                 };
-        FlareDbOptions options = FlareDbOptions.defaults().withExecutor(Runnable::run);
-        try (FlareDb direct = FlareDb.connect(placementServer.address(), options)) {
+        try (FlareDb direct = connect(PATIENT.withExecutor(Runnable::run))) {
             AsyncTso tso = direct.tso().async();
             CompletableFuture<Long> first = tso.next();
             await().until(() -> placement.timestampCounts.size() == 1);
