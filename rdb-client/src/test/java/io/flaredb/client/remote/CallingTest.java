@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.FlareDb;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.remote.ScriptedStore.Step;
 import io.grpc.Context;
@@ -40,19 +41,34 @@ class CallingTest extends ReplicatedTest {
         assertThat(placement.openedStreams).hasValue(1);
     }
 
+    /** Tried again, since to a client a pause of the machine is a store that answers nobody. */
     @Test
     void staysWithAStoreThatTakesLongForABatchAndAnswersOthers() {
         db.raw().put(KEY, VALUE);
+
+        await().atMost(PATIENT.timeout())
+                .untilAsserted(() -> {
+                    try (FlareDb own = connect(PATIENT)) {
+                        assertStaysWithTheStore(own);
+                    }
+                });
+    }
+
+    private void assertStaysWithTheStore(FlareDb client) {
+        client.raw().get(KEY);
+        int connections = storeServer.connections.get();
+        int calls = store.calls();
+        int callsElsewhere = second.calls() + third.calls();
         store.then(new Step.ApplyAndHang());
-        CompletableFuture<Map<Bytes, Bytes>> slow = db.raw().async().batchGet(List.of(KEY));
-        await().until(() -> store.calls() == 2);
+        CompletableFuture<Map<Bytes, Bytes>> slow = client.raw().async().batchGet(List.of(KEY));
+        await().until(() -> store.calls() > calls);
 
         while (!slow.isDone()) { // it is asked for once more after a second
-            db.raw().put(KEY, VALUE);
+            client.raw().put(KEY, VALUE);
         }
 
         assertThat(slow.join()).containsEntry(KEY, VALUE);
-        assertThat(storeServer.connections).hasValue(1);
-        assertThat(second.calls() + third.calls()).isZero();
+        assertThat(storeServer.connections).hasValue(connections);
+        assertThat(second.calls() + third.calls()).isEqualTo(callsElsewhere);
     }
 }

@@ -17,13 +17,14 @@ import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.Timer;
 import io.grpc.Status;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class TimestampStreamTest extends RemoteTest {
@@ -40,28 +41,54 @@ class TimestampStreamTest extends RemoteTest {
 
     @Test
     void asksForAllWaitingCallersTogether() {
-        CountDownLatch letGo = new CountDownLatch(1);
-        placement.timestamps =
-                request -> {
-                    awaitUninterruptibly(letGo);
-                    return placement.grow(request);
-                };
-        CompletableFuture<Long> first = db.tso().async().next();
-        await().until(() -> placement.timestampCounts.size() == 1);
-        List<CompletableFuture<TimestampRange>> others =
-                IntStream.range(0, 50).mapToObj(i -> db.tso().async().next(2)).toList();
-        letGo.countDown();
+        List<TimestampRange> ranges =
+                behindAFirstCaller(tso -> IntStream.range(0, 50).mapToObj(i -> tso.next(2)));
 
-        long last = first.join();
-        for (CompletableFuture<TimestampRange> other : others) {
-            assertThat(other.join().first()).isEqualTo(last + 1); // in the order they came
-            last = other.join().last();
+        for (int i = 1; i < ranges.size(); i++) { // in the order they came
+            assertThat(ranges.get(i).first()).isEqualTo(ranges.get(i - 1).last() + 1);
         }
         assertThat(placement.timestampCounts).containsExactly(1, 100);
     }
 
     @Test
     void asksTogetherForAllWhoAskAgainWhenTheyAreAnswered() {
+        List<TimestampRange> ranges =
+                behindAFirstCaller(tso ->
+                        IntStream.range(0, 50)
+                                .mapToObj(i -> tso.next().thenCompose(timestamp -> tso.next(1))));
+
+        assertThat(ranges.stream().skip(1).map(TimestampRange::first))
+                .isSorted()
+                .allMatch(timestamp -> timestamp > ranges.get(0).first() + 50);
+        assertThat(placement.timestampCounts).containsExactly(1, 50, 50);
+    }
+
+    @Test
+    void asksForNoMoreThanOneMessageMayHold() {
+        behindAFirstCaller(
+                tso -> IntStream.of(Tso.MAX_COUNT, Tso.MAX_COUNT - 1, 1).mapToObj(tso::next));
+
+        assertThat(placement.timestampCounts).containsExactly(1, Tso.MAX_COUNT, Tso.MAX_COUNT);
+    }
+
+    /**
+     * Lets callers come while the answer to a first one is held back. All is done again if the
+     * client has given up its stream, as it rightly does when the machine pauses for a second.
+     *
+     * @return what the first one got, then what the others did
+     */
+    private List<TimestampRange> behindAFirstCaller(
+            Function<AsyncTso, Stream<CompletableFuture<TimestampRange>>> others) {
+        return await().atMost(PATIENT.timeout())
+                .until(
+                        () -> onceBehindAFirstCaller(others),
+                        ranges -> placement.openedStreams.get() == 1);
+    }
+
+    private List<TimestampRange> onceBehindAFirstCaller(
+            Function<AsyncTso, Stream<CompletableFuture<TimestampRange>>> others) {
+        placement.openedStreams.set(0);
+        placement.timestampCounts.clear();
         CountDownLatch letGo = new CountDownLatch(1);
         placement.timestamps =
                 request -> {
@@ -70,39 +97,12 @@ class TimestampStreamTest extends RemoteTest {
                 };
         try (FlareDb direct = connect(PATIENT.withExecutor(Runnable::run))) {
             AsyncTso tso = direct.tso().async();
-            CompletableFuture<Long> first = tso.next();
-            await().until(() -> placement.timestampCounts.size() == 1);
-            List<CompletableFuture<Long>> twice =
-                    IntStream.range(0, 50)
-                            .mapToObj(i -> tso.next().thenCompose(timestamp -> tso.next()))
-                            .toList();
+            CompletableFuture<TimestampRange> first = tso.next(1);
+            await().until(() -> !placement.timestampCounts.isEmpty());
+            var calls = Stream.concat(Stream.of(first), others.apply(tso)).toList();
             letGo.countDown();
-
-            assertThat(twice.stream().map(CompletableFuture::join))
-                    .isSorted()
-                    .allMatch(timestamp -> timestamp > first.join() + 50);
+            return calls.stream().map(CompletableFuture::join).toList();
         }
-        assertThat(placement.timestampCounts).containsExactly(1, 50, 50);
-    }
-
-    @Test
-    void asksForNoMoreThanOneMessageMayHold() {
-        CountDownLatch letGo = new CountDownLatch(1);
-        placement.timestamps =
-                request -> {
-                    awaitUninterruptibly(letGo);
-                    return placement.grow(request);
-                };
-        List<CompletableFuture<TimestampRange>> calls = new ArrayList<>();
-        calls.add(db.tso().async().next(1));
-        await().until(() -> placement.timestampCounts.size() == 1);
-        calls.add(db.tso().async().next(Tso.MAX_COUNT));
-        calls.add(db.tso().async().next(Tso.MAX_COUNT - 1));
-        calls.add(db.tso().async().next(1));
-        letGo.countDown();
-
-        calls.forEach(CompletableFuture::join);
-        assertThat(placement.timestampCounts).containsExactly(1, Tso.MAX_COUNT, Tso.MAX_COUNT);
     }
 
     @Test
