@@ -1,5 +1,6 @@
 package io.flaredb.client.remote;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
@@ -33,7 +34,10 @@ final class Attempts {
     private final Function<ForgottenException, RuntimeException> ifForgotten;
     private @Nullable Map<Long, String> failures; // by store; null: none, as nearly always
     private int hanging;
-    private boolean maybeSent;
+
+    @GuardedBy("this") // one that was overtaken ends beside the others
+    private int unanswered;
+
     private RetryLoop.@Nullable Turn turn; // null: they do not overlap
 
     Attempts(Deadline deadline) {
@@ -108,9 +112,14 @@ final class Attempts {
         hanging++;
     }
 
-    /** An attempt ended without an answer and may have been carried out, or may still be. */
-    void mayHaveBeenSent() {
-        maybeSent = true;
+    /** An attempt has no answer and may have been carried out, or may still be. Once for each. */
+    synchronized void mayHaveBeenSent() {
+        unanswered++;
+    }
+
+    /** One of those, which went on while others were made, was answered with a region error. */
+    synchronized void wasRefusedAfterAll() {
+        unanswered--;
     }
 
     RuntimeException forgotten(ForgottenException forgotten) {
@@ -118,8 +127,8 @@ final class Attempts {
     }
 
     /** False: the operation has surely had no effect, whatever its last attempt came to. */
-    boolean maybeSent() {
-        return maybeSent;
+    synchronized boolean maybeSent() {
+        return unanswered > 0;
     }
 
     /**

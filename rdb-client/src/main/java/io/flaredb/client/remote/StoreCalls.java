@@ -158,6 +158,9 @@ final class StoreCalls {
                 }
             }
             if (!isLast) {
+                if (refused != null) {
+                    attempts.wasRefusedAfterAll();
+                }
                 throw RetryLoop.OVERTAKEN;
             }
             if (error instanceof CallFailedException failed) {

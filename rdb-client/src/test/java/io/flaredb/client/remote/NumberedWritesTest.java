@@ -8,6 +8,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.FlareDb;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RefusedException;
 import io.flaredb.client.VersionedValue;
@@ -20,8 +21,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /** A write that may have been sent is repeated under its number, and happens once. */
 class NumberedWritesTest extends ReplicatedTest {
@@ -140,6 +144,50 @@ class NumberedWritesTest extends ReplicatedTest {
                 .isInstanceOf(OutcomeUnknownException.class)
                 .hasMessageContaining("may have happened")
                 .hasMessageContaining("refuses writes: disk full");
+    }
+
+    @ParameterizedTest
+    @MethodSource("writes")
+    void knowsThatAWriteIsRefusedOnceItsSlowAttemptIsToo(
+            Function<FlareDb, CompletableFuture<?>> write) {
+        assertThat(refusedLateAndAtOnce(write))
+                .failsWithin(PATIENT.timeout())
+                .withThrowableThat()
+                .withCauseInstanceOf(RefusedException.class);
+    }
+
+    @ParameterizedTest
+    @MethodSource("writes")
+    void doesNotTakeTheRefusalOfASlowAttemptForThatOfALostOne(
+            Function<FlareDb, CompletableFuture<?>> write) {
+        second.then(LOST);
+        third.then(LOST);
+
+        assertThat(refusedLateAndAtOnce(write))
+                .failsWithin(PATIENT.timeout())
+                .withThrowableThat()
+                .withCauseInstanceOf(OutcomeUnknownException.class);
+    }
+
+    /** Over the stream, and as a call of its own. */
+    static List<Function<FlareDb, CompletableFuture<?>>> writes() {
+        return List.of(
+                client -> client.cas().async().put(KEY, 0, VALUE),
+                client -> client.raw().async().batchPut(Map.of(KEY, VALUE)));
+    }
+
+    /** The leader refuses the first attempt only after another store has been asked. */
+    private CompletableFuture<?> refusedLateAndAtOnce(
+            Function<FlareDb, CompletableFuture<?>> write) {
+        CompletableFuture<Void> late = new CompletableFuture<>();
+        store.then(new Step.RefuseAfter(late, notLeader(0)));
+        Stream.of(store, second, third).forEach(each -> each.refuseFromNowOn(DISK_FULL));
+
+        CompletableFuture<?> running = write.apply(db);
+        await().atMost(PATIENT.timeout())
+                .until(() -> store.calls() > 0 && second.calls() + third.calls() > 0);
+        late.complete(null);
+        return running;
     }
 
     @Test

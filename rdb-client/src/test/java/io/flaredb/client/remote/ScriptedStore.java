@@ -58,6 +58,9 @@ final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
         /** It is turned away. */
         record Refuse(RegionError error) implements Step {}
 
+        /** It is turned away once this is done. */
+        record RefuseAfter(CompletableFuture<?> event, RegionError error) implements Step {}
+
         /** It fails and had no effect. */
         record Fail(Status status) implements Step {}
 
@@ -168,6 +171,8 @@ final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
         }
         if (step instanceof Step.Refuse refuse) {
             answer(out, refusal.apply(refuse.error()));
+        } else if (step instanceof Step.RefuseAfter late) {
+            late.event().thenRun(() -> answer(out, refusal.apply(late.error())));
         } else if (step instanceof Step.Fail fail) {
             out.onError(fail.status().asRuntimeException());
         } else if (step instanceof Step.PutBack) {
