@@ -3,6 +3,7 @@ package io.flaredb.client.remote;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.flaredb.client.retry.Timer;
 import java.util.concurrent.CompletableFuture;
@@ -76,7 +77,12 @@ class LargeRequestsTest {
     void whoIsNotAnsweredGivesItsRoomBackWhenItsPatienceIsOver() {
         try (Timer timer = new Timer("test-timer")) {
             CompletableFuture<String> late = new CompletableFuture<>();
-            var slow = requests.send(32 * MIB, MILLISECONDS.toNanos(50), timer, nanos -> late);
+            long patience = MILLISECONDS.toNanos(50);
+            // Again, if a pause of the machine has used that up before the call was made.
+            var slow =
+                    await().until(
+                                    () -> requests.send(32 * MIB, patience, timer, nanos -> late),
+                                    sent -> !sent.isDone());
             var next =
                     requests.send(
                             32 * MIB,
