@@ -33,6 +33,20 @@ class HeapIT {
         assertThat(mebibytes("MinHeapSize", flags)).isEqualTo(384);
     }
 
+    @ParameterizedTest
+    @CsvSource({"server, 8g, 2048", "server, 20g, 4096", "dev, 128g, 4096"})
+    void aStoreMayHaveAQuarterOfTheMemoryButNoMoreThan4GiB(
+            String command, String memory, long limit) throws IOException {
+        assertThat(mebibytes("MaxHeapSize", flagsOf(command, memory, Map.of()))).isEqualTo(limit);
+    }
+
+    @Test
+    void aLargerLimitThatSomebodyHasSetHolds() throws IOException {
+        String flags = flagsOf("server", "128g", Map.of("JAVA_TOOL_OPTIONS", "-Xmx16g"));
+
+        assertThat(mebibytes("MaxHeapSize", flags)).isEqualTo(16_384);
+    }
+
     @Test
     void aStoreOnASmallMachineTakesNoMoreThanJavaWould() throws IOException {
         String flags = flagsOf("server", "1g", Map.of());
