@@ -8,12 +8,12 @@
   </parent>
 
   <artifactId>rdb-proto</artifactId>
-  <description>The wire protocol: kvrpc.proto, pdpb.proto and their generated stubs.</description>
+  <description>The wire protocol: the .proto files, their generated stubs and the table of key-value RPCs.</description>
 
   <properties>
-    <!-- Runs inside other people's programs. -->
+    <!-- Applications that use the client may run on Java 17. -->
     <maven.compiler.release>17</maven.compiler.release>
-    <!-- All of it is generated: Error Prone would look at it, and tell nothing. -->
+    <!-- Error Prone is disabled because all classes except KvMethod are generated. -->
     <flaredb.checks />
   </properties>
 

@@ -86,7 +86,7 @@ final class Failures {
             case EPOCH_NOT_MATCH,
                     KEY_NOT_IN_REGION,
                     CLUSTER_MISMATCH,
-                    REQUEST_FORGOTTEN, // its writes have no ids
+                    SESSION_EXPIRED, // its writes have no ids
                     KIND_NOT_SET ->
                     new IllegalStateException("the embedded store says " + error);
         };

@@ -236,7 +236,7 @@ public final class PlacementDriver implements AutoCloseable {
         requireCluster(request.getClusterId());
         StoreRecord store = requireInPlace(state.current(), request.getStoreId());
         requireAt(store, StoreRegistration.canonical(request.getAddress()));
-        requireRun(store, request.getRun());
+        requireRun(store, request.getIncarnation());
         liveness.heardOf(request.getStoreId());
     }
 
@@ -423,7 +423,7 @@ public final class PlacementDriver implements AutoCloseable {
                                         : StoreState.STORE_STATE_DISCONNECTED)
                         .setLastHeartbeatMs(store.lastHeardMillis())
                         .setReplacedBy(store.replacedBy())
-                        .setRun(store.run());
+                        .setIncarnation(store.run());
         if (store.hasToldStats()) {
             status.setStats(store.stats());
         }

@@ -72,7 +72,7 @@ final class PlacementRecords {
                         .setLastHeartbeatMs(store.lastHeardMillis())
                         .setStats(store.stats())
                         .setReplacedBy(store.replacedBy())
-                        .setRun(store.run())
+                        .setIncarnation(store.run())
                         .build()
                         .toByteArray();
         byte[] value =
@@ -166,7 +166,7 @@ final class PlacementRecords {
                 status.getLastHeartbeatMs(),
                 status.getStats(),
                 status.getReplacedBy(),
-                status.getRun());
+                status.getIncarnation());
     }
 
     /** RocksDB's checksums held, so this was written by something else: refuse to guess. */

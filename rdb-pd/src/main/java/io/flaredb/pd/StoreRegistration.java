@@ -68,8 +68,8 @@ record StoreRegistration(
                 request.getStoreId(),
                 canonical(request.getAddress()),
                 request.getLogPosition(),
-                request.getAcceptsLoss(),
-                request.getRun());
+                request.getAllowDataLoss(),
+                request.getIncarnation());
     }
 
     /**

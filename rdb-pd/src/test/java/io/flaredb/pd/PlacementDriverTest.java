@@ -134,10 +134,10 @@ class PlacementDriverTest {
     /** On two machines, say, and the name in their address now stands for the other one. */
     @Test
     void hearsOnlyTheProcessThatHasRegisteredLastOfTwoWithTheSameDataAndAddress() {
-        driver.registerStore(register(A, "127.0.0.1:1").toBuilder().setRun(1).build());
-        driver.registerStore(register(A, "127.0.0.1:1").toBuilder().setRun(2).build());
-        var first = heartbeat(driver.clusterId(), 1).toBuilder().setRun(1);
-        var second = first.clone().setRun(2);
+        driver.registerStore(register(A, "127.0.0.1:1").toBuilder().setIncarnation(1).build());
+        driver.registerStore(register(A, "127.0.0.1:1").toBuilder().setIncarnation(2).build());
+        var first = heartbeat(driver.clusterId(), 1).toBuilder().setIncarnation(1);
+        var second = first.clone().setIncarnation(2);
         driver.storeHeartbeat(second.build());
 
         assertThatThrownBy(() -> driver.storeHeartbeat(first.build()))
@@ -164,7 +164,7 @@ class PlacementDriverTest {
                 .hasMessageContaining("data folder of store 1 lacks what the store has confirmed");
         driver.registerStore(older.setLogPosition(-2).build());
         assertThat(positionAfterTelling(7)).as("after one that comes late").isEqualTo(-2);
-        driver.registerStore(older.setLogPosition(5).setAcceptsLoss(true).build());
+        driver.registerStore(older.setLogPosition(5).setAllowDataLoss(true).build());
         assertThat(positionAfterTelling(7)).isEqualTo(7);
     }
 

@@ -197,7 +197,7 @@ class StoreReplacementTest {
         report(region);
         assertThat(driver.route(Bytes.utf8("a")).orElseThrow().getTerm()).isEqualTo(1);
 
-        driver.registerStore(known.setLogPosition(5).setAcceptsLoss(true).build());
+        driver.registerStore(known.setLogPosition(5).setAllowDataLoss(true).build());
 
         assertThat(driver.route(Bytes.utf8("a")).orElseThrow().getTerm()).isZero();
         assertThat(driver.route(Bytes.utf8("a")).orElseThrow().hasLeader()).isFalse();

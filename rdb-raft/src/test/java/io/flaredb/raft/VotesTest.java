@@ -46,7 +46,7 @@ class VotesTest {
 
     @Test
     void areGivenWhereTheLeaderHasHandedOver() throws Exception {
-        assertThat(isGiven(FrameType.FRAME_TYPE_VOTE_AFTER_HAND_OVER)).isTrue();
+        assertThat(isGiven(FrameType.FRAME_TYPE_TRANSFER_VOTE)).isTrue();
     }
 
     /** Asks one follower to elect the other, as a candidate does whom both have encouraged. */

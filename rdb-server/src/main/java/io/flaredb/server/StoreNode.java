@@ -143,7 +143,7 @@ public final class StoreNode implements AutoCloseable {
                                 .setStoreId(known.storeId())
                                 .setAddress(address)
                                 .setLogPosition(engine.replicas().durableLogPosition())
-                                .setAcceptsLoss(options.acceptsLoss())
+                                .setAllowDataLoss(options.acceptsLoss())
                                 .build());
         StoreIdentity member =
                 new StoreIdentity(
@@ -318,7 +318,7 @@ public final class StoreNode implements AutoCloseable {
      * @param soon runs tasks when what came together with this has been seen, so that it can share
      *     an entry of the log; may run them at once
      * @return {@link Fate.First} or {@link Fate.Repeat}; fails also with a {@link RegionException}
-     *     of RequestForgotten
+     *     of SessionExpired
      */
     public CompletableFuture<Fate> write(
             RegionPeer region, Command command, @Nullable RequestId id, Executor soon) {

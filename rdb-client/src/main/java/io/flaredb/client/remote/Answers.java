@@ -37,7 +37,7 @@ final class Answers {
 
     /** Whether a conflict lacks the value that its caller is to be told. */
     static boolean lacksValue(Conflict conflict) {
-        return conflict.getValueForgotten() && conflict.getCurrentVersion() != 0;
+        return conflict.getValueOmitted() && conflict.getCurrentVersion() != 0;
     }
 
     static CasBatchResult result(List<Bytes> keys, CasBatchResponse answer) {
@@ -68,7 +68,7 @@ final class Answers {
      */
     static Resolution resolution(List<Bytes> keys, ResolveWriteResponse answer) {
         return switch (answer.getOutcomeCase()) {
-            case NOT_DONE -> new Resolution.NotDone();
+            case NOT_APPLIED -> new Resolution.NotDone();
             case WRITTEN -> new Resolution.Written();
             case SWAP -> new Resolution.Swap(result(answer.getSwap()));
             case BATCH -> new Resolution.Batch(result(keys, answer.getBatch()));

@@ -1,8 +1,8 @@
 package io.flaredb.client.remote;
 
-import io.flaredb.proto.kv.BatchAnswer;
-import io.flaredb.proto.kv.BatchAnswer.ResponseCase;
 import io.flaredb.proto.kv.BatchCommand;
+import io.flaredb.proto.kv.BatchResponse;
+import io.flaredb.proto.kv.BatchResponse.ResponseCase;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
 
@@ -77,13 +77,13 @@ final class Command<A> {
         return result;
     }
 
-    void answered(BatchAnswer answer) {
+    void answered(BatchResponse answer) {
         if (answer.getResponseCase() == way.expected()) {
             result.complete(way.unpacking().apply(answer));
-        } else if (answer.getResponseCase() == ResponseCase.FAILED) {
+        } else if (answer.getResponseCase() == ResponseCase.ERROR) {
             fail(
-                    Status.fromCodeValue(answer.getFailed().getCode())
-                            .withDescription(answer.getFailed().getMessage()),
+                    Status.fromCodeValue(answer.getError().getCode())
+                            .withDescription(answer.getError().getMessage()),
                     true);
         } else {
             fail(Status.INTERNAL.withDescription("the answer is to another request"), true);

@@ -1,8 +1,8 @@
 package io.flaredb.client.remote;
 
-import io.flaredb.proto.kv.BatchAnswer;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
+import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
@@ -141,7 +141,7 @@ final class CommandStream extends ClientCall.Listener<BatchCommandsResponse> {
     @Override
     public void onMessage(BatchCommandsResponse response) {
         onLoop(() -> {
-            for (BatchAnswer answer : response.getAnswersList()) {
+            for (BatchResponse answer : response.getResponsesList()) {
                 Command<?> command = inFlight.remove(answer.getId());
                 if (command != null) { // else it was given up
                     command.answered(answer);

@@ -9,11 +9,11 @@ import io.flaredb.client.retry.RetryableException;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.AddPeerRequest;
-import io.flaredb.proto.region.GetCheckRequest;
-import io.flaredb.proto.region.GetCheckResponse;
+import io.flaredb.proto.region.ComputeHashRequest;
+import io.flaredb.proto.region.ComputeHashResponse;
+import io.flaredb.proto.region.GetHashRequest;
+import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.proto.region.RemovePeerRequest;
-import io.flaredb.proto.region.StartCheckRequest;
-import io.flaredb.proto.region.StartCheckResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -83,12 +83,13 @@ final class RegionAdmin {
         return regions.onRegion(
                         regionId,
                         RegionMethods.START_CHECK,
-                        route -> StartCheckRequest.newBuilder().setContext(route.context()).build(),
+                        route ->
+                                ComputeHashRequest.newBuilder().setContext(route.context()).build(),
                         atMost(CHECK_START, deadline))
                 .thenCompose(started -> collect(started, deadline));
     }
 
-    private CompletableFuture<RegionCheck> collect(StartCheckResponse started, Deadline deadline) {
+    private CompletableFuture<RegionCheck> collect(ComputeHashResponse started, Deadline deadline) {
         // Less than there is, so that one replica that hangs does not cost what the others said.
         Deadline within = Deadline.after(Duration.ofNanos(deadline.remainingNanos() / 10 * 9));
         List<CompletableFuture<Answer>> answers =
@@ -103,10 +104,10 @@ final class RegionAdmin {
     }
 
     /** What a replica answered, or the reason why it did not. */
-    private record Answer(long storeId, GetCheckResponse response, String problem) {}
+    private record Answer(long storeId, GetHashResponse response, String problem) {}
 
     private CompletableFuture<Answer> ask(
-            StartCheckResponse started, Peer peer, Deadline deadline) {
+            ComputeHashResponse started, Peer peer, Deadline deadline) {
         long storeId = peer.getStoreId();
         return retry.run(
                         atMost(CHECK_RETRIES, deadline), // an attempt may take longer
@@ -117,8 +118,7 @@ final class RegionAdmin {
                     if (error == null) {
                         return new Answer(storeId, response, "");
                     }
-                    return new Answer(
-                            storeId, GetCheckResponse.getDefaultInstance(), reason(error));
+                    return new Answer(storeId, GetHashResponse.getDefaultInstance(), reason(error));
                 });
     }
 
@@ -135,12 +135,12 @@ final class RegionAdmin {
         return deadline.remainingNanos() < limit.toNanos() ? deadline : Deadline.after(limit);
     }
 
-    private CompletableFuture<GetCheckResponse> once(
-            Route route, StartCheckResponse started, Peer peer, Deadline deadline) {
+    private CompletableFuture<GetHashResponse> once(
+            Route route, ComputeHashResponse started, Peer peer, Deadline deadline) {
         return stores.askReplica(
                 route,
                 RegionMethods.GET_CHECK,
-                GetCheckRequest.newBuilder()
+                GetHashRequest.newBuilder()
                         .setContext(route.context())
                         .setCheckId(started.getCheckId())
                         .setPeer(peer)
@@ -166,13 +166,13 @@ final class RegionAdmin {
         if (!answer.problem().isEmpty()) {
             return new RegionCheck.Missing(answer.storeId(), answer.problem());
         }
-        GetCheckResponse response = answer.response();
+        GetHashResponse response = answer.response();
         return response.getIndex() == index
                 ? new RegionCheck.Computed(
                         answer.storeId(),
                         response.getChecksum(),
-                        response.getRawRecords(),
-                        response.getCasRecords())
+                        response.getRawKeys(),
+                        response.getCasKeys())
                 : new RegionCheck.Missing(
                         answer.storeId(),
                         "looked at log index "

@@ -3,13 +3,13 @@ package io.flaredb.client.remote;
 import io.flaredb.client.remote.StoreMethod.Effect;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.AddPeerResponse;
+import io.flaredb.proto.region.ComputeHashRequest;
+import io.flaredb.proto.region.ComputeHashResponse;
 import io.flaredb.proto.region.FlareRegionGrpc;
-import io.flaredb.proto.region.GetCheckRequest;
-import io.flaredb.proto.region.GetCheckResponse;
+import io.flaredb.proto.region.GetHashRequest;
+import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.proto.region.RemovePeerRequest;
 import io.flaredb.proto.region.RemovePeerResponse;
-import io.flaredb.proto.region.StartCheckRequest;
-import io.flaredb.proto.region.StartCheckResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import io.flaredb.proto.region.TransferLeaderResponse;
 
@@ -33,15 +33,15 @@ final class RegionMethods {
                     Effect.CHANGE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
-    static final StoreMethod<StartCheckRequest, StartCheckResponse> START_CHECK =
+    static final StoreMethod<ComputeHashRequest, ComputeHashResponse> START_CHECK =
             new StoreMethod<>(
-                    new Way.Alone<>(FlareRegionGrpc.getStartCheckMethod()),
+                    new Way.Alone<>(FlareRegionGrpc.getComputeHashMethod()),
                     Effect.NONE, // one check too many does no harm
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
-    static final StoreMethod<GetCheckRequest, GetCheckResponse> GET_CHECK =
+    static final StoreMethod<GetHashRequest, GetHashResponse> GET_CHECK =
             new StoreMethod<>(
-                    new Way.Alone<>(FlareRegionGrpc.getGetCheckMethod()),
+                    new Way.Alone<>(FlareRegionGrpc.getGetHashMethod()),
                     Effect.NONE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 

@@ -322,7 +322,7 @@ final class StoreCalls {
                                     + ": this client works with cluster "
                                     + Long.toUnsignedString(route.context().getClusterId()),
                             attempts);
-            case REQUEST_FORGOTTEN ->
+            case SESSION_EXPIRED ->
                     attempts.forgotten(
                             new ForgottenException(
                                     attempts.note(
@@ -330,7 +330,7 @@ final class StoreCalls {
                                             "says that region "
                                                     + region(route)
                                                     + " has forgotten the number of the write"),
-                                    error.getRequestForgotten().getRememberedFromMs()));
+                                    error.getSessionExpired().getMinSessionStartMs()));
             case KIND_NOT_SET -> { // of a newer server
                 router.forget(route);
                 yield again(

@@ -1,8 +1,8 @@
 package io.flaredb.client.remote;
 
-import io.flaredb.proto.kv.BatchAnswer;
-import io.flaredb.proto.kv.BatchAnswer.ResponseCase;
 import io.flaredb.proto.kv.BatchCommand;
+import io.flaredb.proto.kv.BatchResponse;
+import io.flaredb.proto.kv.BatchResponse.ResponseCase;
 import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CasGetRequest;
@@ -56,7 +56,7 @@ record StoreMethod<Q, A>(
                             FlareKvGrpc.getRawPutMethod(),
                             BatchCommand.Builder::setRawPut,
                             ResponseCase.RAW_PUT,
-                            BatchAnswer::getRawPut),
+                            BatchResponse::getRawPut),
                     Effect.WRITE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
@@ -66,7 +66,7 @@ record StoreMethod<Q, A>(
                             FlareKvGrpc.getRawGetMethod(),
                             BatchCommand.Builder::setRawGet,
                             ResponseCase.RAW_GET,
-                            BatchAnswer::getRawGet),
+                            BatchResponse::getRawGet),
                     Effect.NONE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
@@ -76,7 +76,7 @@ record StoreMethod<Q, A>(
                             FlareKvGrpc.getRawDeleteMethod(),
                             BatchCommand.Builder::setRawDelete,
                             ResponseCase.RAW_DELETE,
-                            BatchAnswer::getRawDelete),
+                            BatchResponse::getRawDelete),
                     Effect.WRITE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
@@ -104,7 +104,7 @@ record StoreMethod<Q, A>(
                             FlareKvGrpc.getCompareAndSwapMethod(),
                             BatchCommand.Builder::setCompareAndSwap,
                             ResponseCase.COMPARE_AND_SWAP,
-                            BatchAnswer::getCompareAndSwap),
+                            BatchResponse::getCompareAndSwap),
                     Effect.WRITE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
@@ -114,7 +114,7 @@ record StoreMethod<Q, A>(
                             FlareKvGrpc.getCompareAndDeleteMethod(),
                             BatchCommand.Builder::setCompareAndDelete,
                             ResponseCase.COMPARE_AND_DELETE,
-                            BatchAnswer::getCompareAndDelete),
+                            BatchResponse::getCompareAndDelete),
                     Effect.WRITE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
@@ -124,7 +124,7 @@ record StoreMethod<Q, A>(
                             FlareKvGrpc.getCasGetMethod(),
                             BatchCommand.Builder::setCasGet,
                             ResponseCase.CAS_GET,
-                            BatchAnswer::getCasGet),
+                            BatchResponse::getCasGet),
                     Effect.NONE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 

@@ -1,8 +1,8 @@
 package io.flaredb.client.remote;
 
-import io.flaredb.proto.kv.BatchAnswer;
-import io.flaredb.proto.kv.BatchAnswer.ResponseCase;
 import io.flaredb.proto.kv.BatchCommand;
+import io.flaredb.proto.kv.BatchResponse;
+import io.flaredb.proto.kv.BatchResponse.ResponseCase;
 import io.grpc.MethodDescriptor;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
@@ -26,6 +26,6 @@ sealed interface Way<Q, A> {
             MethodDescriptor<Q, A> descriptor,
             BiConsumer<BatchCommand.Builder, Q> packing,
             ResponseCase expected,
-            Function<BatchAnswer, A> unpacking)
+            Function<BatchResponse, A> unpacking)
             implements Way<Q, A> {}
 }

@@ -6,19 +6,19 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RegionCheck;
-import io.flaredb.proto.region.GetCheckResponse;
+import io.flaredb.proto.region.GetHashResponse;
 import io.grpc.Status;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** What operators do by hand: it goes to the leader of the region, wherever that is. */
 class RegionAdminTest extends ReplicatedTest {
-    private static final GetCheckResponse CHECK =
-            GetCheckResponse.newBuilder()
+    private static final GetHashResponse CHECK =
+            GetHashResponse.newBuilder()
                     .setIndex(70)
                     .setChecksum(-7)
-                    .setRawRecords(3)
-                    .setCasRecords(4)
+                    .setRawKeys(3)
+                    .setCasKeys(4)
                     .build();
 
     @BeforeEach

@@ -6,13 +6,13 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.AddPeerResponse;
+import io.flaredb.proto.region.ComputeHashRequest;
+import io.flaredb.proto.region.ComputeHashResponse;
 import io.flaredb.proto.region.FlareRegionGrpc;
-import io.flaredb.proto.region.GetCheckRequest;
-import io.flaredb.proto.region.GetCheckResponse;
+import io.flaredb.proto.region.GetHashRequest;
+import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.proto.region.RemovePeerRequest;
 import io.flaredb.proto.region.RemovePeerResponse;
-import io.flaredb.proto.region.StartCheckRequest;
-import io.flaredb.proto.region.StartCheckResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import io.flaredb.proto.region.TransferLeaderResponse;
 import io.grpc.Status;
@@ -32,8 +32,8 @@ final class ScriptedRegions extends FlareRegionGrpc.FlareRegionImplBase {
     volatile @Nullable Status failure;
     volatile Region region = Region.getDefaultInstance();
     final List<Peer> checked = new CopyOnWriteArrayList<>(); // of whom the result was asked for
-    volatile @Nullable GetCheckResponse check = // null: no answer
-            GetCheckResponse.getDefaultInstance();
+    volatile @Nullable GetHashResponse check = // null: no answer
+            GetHashResponse.getDefaultInstance();
 
     private <A> void serve(
             String what, RegionContext context, StreamObserver<A> out, A refused, A done) {
@@ -88,19 +88,19 @@ final class ScriptedRegions extends FlareRegionGrpc.FlareRegionImplBase {
     }
 
     @Override
-    public void startCheck(StartCheckRequest request, StreamObserver<StartCheckResponse> out) {
+    public void computeHash(ComputeHashRequest request, StreamObserver<ComputeHashResponse> out) {
         serve(
                 "start",
                 request.getContext(),
                 out,
-                StartCheckResponse.newBuilder().setRegionError(error()).build(),
-                StartCheckResponse.newBuilder().setCheckId(5).setRegion(region).build());
+                ComputeHashResponse.newBuilder().setRegionError(error()).build(),
+                ComputeHashResponse.newBuilder().setCheckId(5).setRegion(region).build());
     }
 
     @Override
-    public void getCheck(GetCheckRequest request, StreamObserver<GetCheckResponse> out) {
+    public void getHash(GetHashRequest request, StreamObserver<GetHashResponse> out) {
         checked.add(request.getPeer());
-        GetCheckResponse answer = check;
+        GetHashResponse answer = check;
         if (request.getCheckId() != 5) {
             out.onError(Status.INVALID_ARGUMENT.asRuntimeException());
         } else if (answer != null) {

@@ -3,12 +3,12 @@ package io.flaredb.client.remote;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
-import io.flaredb.proto.kv.NotDone;
+import io.flaredb.proto.kv.NotApplied;
 import io.flaredb.proto.kv.RawPutResponse;
 import io.flaredb.proto.kv.RegionError;
-import io.flaredb.proto.kv.RequestForgotten;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.flaredb.proto.kv.SessionExpired;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.function.Function;
@@ -27,8 +27,8 @@ final class ScriptedRequests {
 
     static RegionError forgotten(long rememberedFromMs) {
         return RegionError.newBuilder()
-                .setRequestForgotten(
-                        RequestForgotten.newBuilder().setRememberedFromMs(rememberedFromMs))
+                .setSessionExpired(
+                        SessionExpired.newBuilder().setMinSessionStartMs(rememberedFromMs))
                 .build();
     }
 
@@ -45,7 +45,7 @@ final class ScriptedRequests {
             UnaryOperator<A> repeated) {
         long low = lowest.merge(id.getClientId(), id.getLowestInFlight(), Math::max);
         Object known = answers.get(key(id));
-        if (known instanceof NotDone || id.getSequence() < low) {
+        if (known instanceof NotApplied || id.getSequence() < low) {
             return refusal.apply(forgotten(0));
         }
         if (known != null) {
@@ -57,10 +57,10 @@ final class ScriptedRequests {
     }
 
     synchronized ResolveWriteResponse settle(RequestId id) {
-        Object known = answers.computeIfAbsent(key(id), none -> NotDone.getDefaultInstance());
+        Object known = answers.computeIfAbsent(key(id), none -> NotApplied.getDefaultInstance());
         ResolveWriteResponse.Builder settled = ResolveWriteResponse.newBuilder();
-        if (known instanceof NotDone notDone) {
-            settled.setNotDone(notDone);
+        if (known instanceof NotApplied notDone) {
+            settled.setNotApplied(notDone);
         } else if (known instanceof CompareAndSwapResponse swap) {
             settled.setSwap(swap);
         } else if (known instanceof CasBatchResponse batch) {

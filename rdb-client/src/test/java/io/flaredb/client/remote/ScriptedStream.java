@@ -1,10 +1,10 @@
 package io.flaredb.client.remote;
 
-import io.flaredb.proto.kv.BatchAnswer;
 import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
-import io.flaredb.proto.kv.FailedCall;
+import io.flaredb.proto.kv.BatchResponse;
+import io.flaredb.proto.kv.CommandError;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
@@ -48,16 +48,16 @@ final class ScriptedStream implements StreamObserver<BatchCommandsRequest> {
                             answer(command, (to, a) -> to.setCompareAndDelete(a)));
             case CAS_GET ->
                     store.casGet(command.getCasGet(), answer(command, (to, a) -> to.setCasGet(a)));
-            case REQUEST_NOT_SET -> throw new AssertionError(command);
+            case CAS_PUT, REQUEST_NOT_SET -> throw new AssertionError(command);
         }
     }
 
     private <R> StreamObserver<R> answer(
-            BatchCommand command, BiConsumer<BatchAnswer.Builder, R> packing) {
+            BatchCommand command, BiConsumer<BatchResponse.Builder, R> packing) {
         return new StreamObserver<>() {
             @Override
             public void onNext(R response) {
-                BatchAnswer.Builder answer = BatchAnswer.newBuilder().setId(command.getId());
+                BatchResponse.Builder answer = BatchResponse.newBuilder().setId(command.getId());
                 packing.accept(answer, response);
                 send(answer);
             }
@@ -65,12 +65,12 @@ final class ScriptedStream implements StreamObserver<BatchCommandsRequest> {
             @Override
             public void onError(Throwable failure) {
                 Status status = Status.fromThrowable(failure);
-                FailedCall.Builder failed =
-                        FailedCall.newBuilder().setCode(status.getCode().value());
+                CommandError.Builder failed =
+                        CommandError.newBuilder().setCode(status.getCode().value());
                 if (status.getDescription() != null) {
                     failed.setMessage(status.getDescription());
                 }
-                send(BatchAnswer.newBuilder().setId(command.getId()).setFailed(failed));
+                send(BatchResponse.newBuilder().setId(command.getId()).setError(failed));
             }
 
             @Override
@@ -78,9 +78,9 @@ final class ScriptedStream implements StreamObserver<BatchCommandsRequest> {
         };
     }
 
-    private void send(BatchAnswer.Builder answer) {
+    private void send(BatchResponse.Builder answer) {
         synchronized (out) {
-            out.onNext(BatchCommandsResponse.newBuilder().addAnswers(answer).build());
+            out.onNext(BatchCommandsResponse.newBuilder().addResponses(answer).build());
         }
     }
 

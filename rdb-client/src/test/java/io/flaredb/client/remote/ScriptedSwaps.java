@@ -38,7 +38,7 @@ final class ScriptedSwaps {
     static CompareAndSwapResponse withoutValue(CompareAndSwapResponse first) {
         CompareAndSwapResponse.Builder repeat = first.toBuilder();
         if (repeat.hasConflict()) {
-            repeat.getConflictBuilder().clearCurrentValue().setValueForgotten(true);
+            repeat.getConflictBuilder().clearCurrentValue().setValueOmitted(true);
         }
         return repeat.build();
     }

@@ -52,8 +52,7 @@ final class FrameTypes {
             throws InvalidProtocolBufferException {
         return switch (type) {
             case FRAME_TYPE_APPEND_ENTRIES -> parseEntries(bytes);
-            case FRAME_TYPE_VOTE, FRAME_TYPE_VOTE_AFTER_HAND_OVER ->
-                    RequestVoteRequest.parseFrom(bytes);
+            case FRAME_TYPE_VOTE, FRAME_TYPE_TRANSFER_VOTE -> RequestVoteRequest.parseFrom(bytes);
             case FRAME_TYPE_TIMEOUT_NOW -> TimeoutNowRequest.parseFrom(bytes);
             case FRAME_TYPE_READ_INDEX -> ReadIndexRequest.parseFrom(bytes);
             case FRAME_TYPE_INSTALL_SNAPSHOT -> InstallSnapshotRequest.parseFrom(bytes);
@@ -80,8 +79,7 @@ final class FrameTypes {
             throws InvalidProtocolBufferException {
         return switch (type) {
             case FRAME_TYPE_APPEND_ENTRIES -> AppendEntriesResponse.parseFrom(bytes);
-            case FRAME_TYPE_VOTE, FRAME_TYPE_VOTE_AFTER_HAND_OVER ->
-                    RequestVoteResponse.parseFrom(bytes);
+            case FRAME_TYPE_VOTE, FRAME_TYPE_TRANSFER_VOTE -> RequestVoteResponse.parseFrom(bytes);
             case FRAME_TYPE_TIMEOUT_NOW -> TimeoutNowResponse.parseFrom(bytes);
             case FRAME_TYPE_READ_INDEX -> ReadIndexResponse.parseFrom(bytes);
             case FRAME_TYPE_INSTALL_SNAPSHOT -> InstallSnapshotResponse.parseFrom(bytes);

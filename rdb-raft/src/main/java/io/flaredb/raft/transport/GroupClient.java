@@ -111,7 +111,7 @@ final class GroupClient implements RpcClient {
         if (request instanceof RequestVoteRequest vote) {
             if (!vote.getPreVote()
                     && elections.followsHandOver(vote.getGroupId(), vote.getTerm())) {
-                return FrameType.FRAME_TYPE_VOTE_AFTER_HAND_OVER;
+                return FrameType.FRAME_TYPE_TRANSFER_VOTE;
             }
             if (elections.hasLeader(vote.getGroupId())) {
                 throw new RemotingException("the group's leader is back");

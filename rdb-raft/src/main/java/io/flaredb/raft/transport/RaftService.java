@@ -188,7 +188,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
                     String group = ((RequestVoteRequest) request).getGroupId();
                     hand(vote, new Voting(context, group, elections), request);
                 }
-                case FRAME_TYPE_VOTE_AFTER_HAND_OVER -> hand(vote, context, request);
+                case FRAME_TYPE_TRANSFER_VOTE -> hand(vote, context, request);
                 case FRAME_TYPE_TIMEOUT_NOW -> {
                     TimeoutNowRequest handOver = (TimeoutNowRequest) request;
                     elections.handOver(handOver.getGroupId(), handOver.getTerm());

@@ -59,7 +59,7 @@ public final class RemotePlacement implements Placement, AutoCloseable {
 
     @Override
     public RegisterStoreResponse register(RegisterStoreRequest request) {
-        RegisterStoreRequest ours = request.toBuilder().setRun(run).build();
+        RegisterStoreRequest ours = request.toBuilder().setIncarnation(run).build();
         return call(stub -> stub.registerStore(ours));
     }
 
@@ -70,7 +70,7 @@ public final class RemotePlacement implements Placement, AutoCloseable {
 
     @Override
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
-        StoreHeartbeatRequest ours = request.toBuilder().setRun(run).build();
+        StoreHeartbeatRequest ours = request.toBuilder().setIncarnation(run).build();
         return call(stub -> stub.storeHeartbeat(ours));
     }
 

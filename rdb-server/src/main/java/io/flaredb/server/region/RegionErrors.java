@@ -8,8 +8,8 @@ import io.flaredb.proto.kv.KeyNotInRegion;
 import io.flaredb.proto.kv.NotLeader;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RegionNotFound;
-import io.flaredb.proto.kv.RequestForgotten;
 import io.flaredb.proto.kv.ServerIsBusy;
+import io.flaredb.proto.kv.SessionExpired;
 import io.flaredb.proto.kv.StoreNotWritable;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.ClosedException;
@@ -119,9 +119,9 @@ public final class RegionErrors {
     public static RegionException requestForgotten(long rememberedFromMillis) {
         return new RegionException(
                 RegionError.newBuilder()
-                        .setRequestForgotten(
-                                RequestForgotten.newBuilder()
-                                        .setRememberedFromMs(rememberedFromMillis))
+                        .setSessionExpired(
+                                SessionExpired.newBuilder()
+                                        .setMinSessionStartMs(rememberedFromMillis))
                         .build());
     }
 

@@ -1,7 +1,7 @@
 package io.flaredb.server.rpc;
 
-import io.flaredb.proto.kv.BatchAnswer;
-import io.flaredb.proto.kv.FailedCall;
+import io.flaredb.proto.kv.BatchResponse;
+import io.flaredb.proto.kv.CommandError;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.util.function.BiConsumer;
@@ -11,12 +11,12 @@ import java.util.function.BiConsumer;
  *
  * @param packing puts a response in its envelope
  */
-record CommandAnswer<R>(CommandStream stream, long id, BiConsumer<BatchAnswer.Builder, R> packing)
+record CommandAnswer<R>(CommandStream stream, long id, BiConsumer<BatchResponse.Builder, R> packing)
         implements StreamObserver<R> {
 
     @Override
     public void onNext(R response) {
-        BatchAnswer.Builder answer = BatchAnswer.newBuilder().setId(id);
+        BatchResponse.Builder answer = BatchResponse.newBuilder().setId(id);
         packing.accept(answer, response);
         stream.answer(answer.build());
     }
@@ -24,12 +24,12 @@ record CommandAnswer<R>(CommandStream stream, long id, BiConsumer<BatchAnswer.Bu
     @Override
     public void onError(Throwable failure) {
         Status status = Status.fromThrowable(failure);
-        FailedCall.Builder failed = FailedCall.newBuilder().setCode(status.getCode().value());
+        CommandError.Builder failed = CommandError.newBuilder().setCode(status.getCode().value());
         String description = status.getDescription();
         if (description != null) {
             failed.setMessage(description);
         }
-        stream.answer(BatchAnswer.newBuilder().setId(id).setFailed(failed).build());
+        stream.answer(BatchResponse.newBuilder().setId(id).setError(failed).build());
     }
 
     @Override

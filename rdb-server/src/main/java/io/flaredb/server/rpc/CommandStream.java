@@ -1,9 +1,9 @@
 package io.flaredb.server.rpc;
 
-import io.flaredb.proto.kv.BatchAnswer;
 import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
+import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.FlareKvGrpc.FlareKvImplBase;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
@@ -47,7 +47,7 @@ final class CommandStream implements StreamObserver<BatchCommandsRequest> {
     private final Runnable drain = this::drain;
     private final Runnable takeMore = this::takeMore;
 
-    private final Queue<BatchAnswer> answers = new ConcurrentLinkedQueue<>();
+    private final Queue<BatchResponse> answers = new ConcurrentLinkedQueue<>();
     private final AtomicLong unsentBytes = new AtomicLong(); // of the answers
     private final UnsentAnswers unsentOfStore;
     private final AtomicBoolean woken = new AtomicBoolean(); // the loop will look for answers
@@ -156,7 +156,7 @@ final class CommandStream implements StreamObserver<BatchCommandsRequest> {
             case CAS_GET ->
                     service.casGet(
                             command.getCasGet(), answer(id, (to, answer) -> to.setCasGet(answer)));
-            case REQUEST_NOT_SET -> // or of a newer client
+            case CAS_PUT, REQUEST_NOT_SET -> // or of a newer client
                     answer(id, (to, answer) -> {})
                             .onError(
                                     Status.UNIMPLEMENTED
@@ -165,12 +165,12 @@ final class CommandStream implements StreamObserver<BatchCommandsRequest> {
         }
     }
 
-    private <R> CommandAnswer<R> answer(long id, BiConsumer<BatchAnswer.Builder, R> packing) {
+    private <R> CommandAnswer<R> answer(long id, BiConsumer<BatchResponse.Builder, R> packing) {
         return new CommandAnswer<>(this, id, packing);
     }
 
     /** Sends an answer soon. Any thread. */
-    void answer(BatchAnswer answer) {
+    void answer(BatchResponse answer) {
         int bytes = answer.getSerializedSize();
         unsentBytes.addAndGet(bytes);
         unsentOfStore.add(bytes);
@@ -220,17 +220,17 @@ final class CommandStream implements StreamObserver<BatchCommandsRequest> {
     private BatchCommandsResponse nextMessage() {
         BatchCommandsResponse.Builder message = BatchCommandsResponse.newBuilder();
         int bytes = 0;
-        while (message.getAnswersCount() < MAX_MESSAGE_ANSWERS) {
-            BatchAnswer next = answers.peek(); // no one else takes any while the stream goes on
+        while (message.getResponsesCount() < MAX_MESSAGE_ANSWERS) {
+            BatchResponse next = answers.peek(); // no one else takes any while the stream goes on
             if (next == null
                     || (bytes > 0 && bytes + next.getSerializedSize() > MAX_MESSAGE_BYTES)) {
                 break;
             }
             answers.poll();
-            message.addAnswers(next);
+            message.addResponses(next);
             bytes += next.getSerializedSize();
         }
-        inFlight -= message.getAnswersCount();
+        inFlight -= message.getResponsesCount();
         handedOverBytes += bytes;
         return message.build();
     }
@@ -254,7 +254,7 @@ final class CommandStream implements StreamObserver<BatchCommandsRequest> {
 
     /** Forgets the answers that wait: nobody takes them. */
     private void drop() {
-        for (BatchAnswer next = answers.poll(); next != null; next = answers.poll()) {
+        for (BatchResponse next = answers.poll(); next != null; next = answers.poll()) {
             left(next.getSerializedSize());
         }
     }

@@ -3,17 +3,17 @@ package io.flaredb.server.rpc;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.AddPeerResponse;
+import io.flaredb.proto.region.ComputeHashRequest;
+import io.flaredb.proto.region.ComputeHashResponse;
 import io.flaredb.proto.region.CreateReplicaRequest;
 import io.flaredb.proto.region.CreateReplicaResponse;
 import io.flaredb.proto.region.DestroyReplicaRequest;
 import io.flaredb.proto.region.DestroyReplicaResponse;
 import io.flaredb.proto.region.FlareRegionGrpc.FlareRegionImplBase;
-import io.flaredb.proto.region.GetCheckRequest;
-import io.flaredb.proto.region.GetCheckResponse;
+import io.flaredb.proto.region.GetHashRequest;
+import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.proto.region.RemovePeerRequest;
 import io.flaredb.proto.region.RemovePeerResponse;
-import io.flaredb.proto.region.StartCheckRequest;
-import io.flaredb.proto.region.StartCheckResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import io.flaredb.proto.region.TransferLeaderResponse;
 import io.flaredb.raft.OutcomeUnknownException;
@@ -90,15 +90,15 @@ public final class RegionService extends FlareRegionImplBase {
     }
 
     @Override
-    public void startCheck(StartCheckRequest request, StreamObserver<StartCheckResponse> out) {
+    public void computeHash(ComputeHashRequest request, StreamObserver<ComputeHashResponse> out) {
         run(
                 out,
-                error -> StartCheckResponse.newBuilder().setRegionError(error).build(),
+                error -> ComputeHashResponse.newBuilder().setRegionError(error).build(),
                 () -> {
                     RegionPeer region = node.region(request.getContext());
                     long checkId = random.nextLong();
                     begin(region, checkId);
-                    return StartCheckResponse.newBuilder()
+                    return ComputeHashResponse.newBuilder()
                             .setCheckId(checkId)
                             .setRegion(region.descriptor())
                             .build();
@@ -118,22 +118,22 @@ public final class RegionService extends FlareRegionImplBase {
     }
 
     @Override
-    public void getCheck(GetCheckRequest request, StreamObserver<GetCheckResponse> out) {
+    public void getHash(GetHashRequest request, StreamObserver<GetHashResponse> out) {
         Deadline deadline = Context.current().getDeadline(); // of this thread alone
         run(
                 out,
-                error -> GetCheckResponse.newBuilder().setRegionError(error).build(),
+                error -> GetHashResponse.newBuilder().setRegionError(error).build(),
                 () -> {
                     RegionPeer region = node.replica(request.getContext());
                     if (request.hasPeer() && !request.getPeer().equals(region.self())) {
                         throw RegionErrors.regionNotFound(region.id().value());
                     }
                     var result = awaitCheck(region, request.getCheckId(), deadline);
-                    return GetCheckResponse.newBuilder()
+                    return GetHashResponse.newBuilder()
                             .setIndex(result.index())
                             .setChecksum(result.digest().checksum())
-                            .setRawRecords(result.digest().rawRecords())
-                            .setCasRecords(result.digest().casRecords())
+                            .setRawKeys(result.digest().rawRecords())
+                            .setCasKeys(result.digest().casRecords())
                             .build();
                 });
     }

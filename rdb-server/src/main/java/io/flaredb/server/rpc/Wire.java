@@ -49,6 +49,6 @@ final class Wire {
         if (withValue && value != null) {
             wire.setCurrentValue(bytes(value));
         }
-        return wire.setValueForgotten(withValue && conflict.lacksValue()).build();
+        return wire.setValueOmitted(withValue && conflict.lacksValue()).build();
     }
 }

@@ -6,7 +6,7 @@ import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
-import io.flaredb.proto.kv.NotDone;
+import io.flaredb.proto.kv.NotApplied;
 import io.flaredb.proto.kv.RawBatchPutRequest;
 import io.flaredb.proto.kv.RawBatchPutResponse;
 import io.flaredb.proto.kv.RawDeleteRequest;
@@ -130,7 +130,7 @@ final class WriteCalls {
     private static ResolveWriteResponse resolution(Fate fate) {
         var response = ResolveWriteResponse.newBuilder();
         if (fate instanceof Fate.NeverDone) {
-            return response.setNotDone(NotDone.getDefaultInstance()).build();
+            return response.setNotApplied(NotApplied.getDefaultInstance()).build();
         }
         Outcome outcome = outcome(fate);
         switch (outcome) {

@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.flaredb.proto.kv.BatchAnswer;
-import io.flaredb.proto.kv.BatchAnswer.ResponseCase;
 import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
+import io.flaredb.proto.kv.BatchResponse;
+import io.flaredb.proto.kv.BatchResponse.ResponseCase;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
@@ -69,7 +69,7 @@ class CommandStreamTest {
     private final class Stream
             implements ClientResponseObserver<BatchCommandsRequest, BatchCommandsResponse> {
         private final boolean slow;
-        private final BlockingQueue<BatchAnswer> answers = new LinkedBlockingQueue<>();
+        private final BlockingQueue<BatchResponse> answers = new LinkedBlockingQueue<>();
         private final CompletableFuture<Void> end = new CompletableFuture<>();
 
         @SuppressWarnings("NullAway.Init") // set by beforeStart
@@ -98,24 +98,24 @@ class CommandStreamTest {
         }
 
         /** By id; each id once. */
-        Map<Long, BatchAnswer> take(int count) throws InterruptedException {
-            Map<Long, BatchAnswer> taken = new HashMap<>();
+        Map<Long, BatchResponse> take(int count) throws InterruptedException {
+            Map<Long, BatchResponse> taken = new HashMap<>();
             for (int i = 0; i < count; i++) {
-                BatchAnswer answer = answers.poll(60, TimeUnit.SECONDS);
+                BatchResponse answer = answers.poll(60, TimeUnit.SECONDS);
                 assertThat(answer).isNotNull();
                 assertThat(taken.put(answer.getId(), answer)).isNull();
             }
             return taken;
         }
 
-        BatchAnswer ask(BatchCommand.Builder command) throws InterruptedException {
+        BatchResponse ask(BatchCommand.Builder command) throws InterruptedException {
             send(command);
             return of(command.getId(), take(1));
         }
 
         @Override
         public void onNext(BatchCommandsResponse message) {
-            answers.addAll(message.getAnswersList());
+            answers.addAll(message.getResponsesList());
             if (slow) {
                 out.request(1);
             }
@@ -132,7 +132,7 @@ class CommandStreamTest {
         }
     }
 
-    private static BatchAnswer of(long id, Map<Long, BatchAnswer> answers) {
+    private static BatchResponse of(long id, Map<Long, BatchResponse> answers) {
         return Objects.requireNonNull(answers.get(id));
     }
 
@@ -196,9 +196,9 @@ class CommandStreamTest {
                         .toList();
         assertThat(conflicts).extracting(Conflict::getCurrentVersion).containsOnly(1L);
         assertThat(conflicts)
-                .allMatch(conflict -> conflict.hasCurrentValue() != conflict.getValueForgotten())
+                .allMatch(conflict -> conflict.hasCurrentValue() != conflict.getValueOmitted())
                 .anyMatch(Conflict::hasCurrentValue)
-                .anyMatch(Conflict::getValueForgotten);
+                .anyMatch(Conflict::getValueOmitted);
         Conflict again = stream.ask(refusedDelete(1)).getCompareAndDelete().getConflict();
         assertThat(again.getCurrentValue()).isEqualTo(large);
     }
@@ -228,7 +228,7 @@ class CommandStreamTest {
         assertThat(conflicts).extracting(Conflict::getCurrentVersion).containsOnly(1L);
         long bytes = conflicts.stream().mapToLong(c -> c.getCurrentValue().size()).sum();
         assertThat(bytes).isBetween(4L << 20, 40L << 20);
-        assertThat(conflicts).anyMatch(Conflict::getValueForgotten);
+        assertThat(conflicts).anyMatch(Conflict::getValueOmitted);
     }
 
     private BatchCommand.Builder refusedDelete(long id) {
@@ -253,13 +253,13 @@ class CommandStreamTest {
                 elsewhere,
                 BatchCommand.newBuilder().setId(3),
                 put(4, KEY, VALUE));
-        Map<Long, BatchAnswer> answers = stream.take(4);
+        Map<Long, BatchResponse> answers = stream.take(4);
 
-        assertThat(of(1, answers).getFailed().getCode())
+        assertThat(of(1, answers).getError().getCode())
                 .isEqualTo(Status.Code.INVALID_ARGUMENT.value());
-        assertThat(of(1, answers).getFailed().getMessage()).contains("key");
+        assertThat(of(1, answers).getError().getMessage()).contains("key");
         assertThat(of(2, answers).getRawPut().getRegionError().hasRegionNotFound()).isTrue();
-        assertThat(of(3, answers).getFailed().getCode())
+        assertThat(of(3, answers).getError().getCode())
                 .isEqualTo(Status.Code.UNIMPLEMENTED.value());
         assertThat(of(4, answers).getRawPut().hasRegionError()).isFalse();
         assertThat(stream.ask(get(5, KEY)).getRawGet().getValue()).isEqualTo(VALUE);

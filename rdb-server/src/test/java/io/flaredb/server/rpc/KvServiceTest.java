@@ -284,7 +284,7 @@ class KvServiceTest {
                     .until(() -> {
                         startWithoutTaking(idle); // the network takes some of them
                         return rawGet(KEY).getRegionError().hasServerIsBusy()
-                                && swap(9, "x").getConflict().getValueForgotten();
+                                && swap(9, "x").getConflict().getValueOmitted();
                     });
             put(bytes("other"), KEY); // writes go on
         } finally {

@@ -97,16 +97,16 @@ class NumberedCallsTest {
         var again = swap(id(3), 0, "x").getConflict();
         assertThat(again.getCurrentVersion()).isEqualTo(2);
         assertThat(again.hasCurrentValue()).isFalse();
-        assertThat(again.getValueForgotten()).isTrue();
+        assertThat(again.getValueOmitted()).isTrue();
     }
 
     @Test
     void tellsWhatBecameOfAWriteAndSettlesIt() {
         swap(id(1), 0, "one");
         assertThat(resolve(id(1)).getSwap().getSwapped().getVersion()).isEqualTo(1);
-        assertThat(resolve(id(2)).hasNotDone()).isTrue();
-        assertThat(swap(id(2), 1, "two").getRegionError().hasRequestForgotten()).isTrue();
-        assertThat(resolve(id(2)).hasNotDone()).isTrue();
+        assertThat(resolve(id(2)).hasNotApplied()).isTrue();
+        assertThat(swap(id(2), 1, "two").getRegionError().hasSessionExpired()).isTrue();
+        assertThat(resolve(id(2)).hasNotApplied()).isTrue();
         kv.rawPut(
                 RawPutRequest.newBuilder()
                         .setContext(context)
@@ -147,8 +147,8 @@ class NumberedCallsTest {
         swap(id(1), 0, "one");
         awaitAllForgotten();
         var refused = swap(id(1), 0, "one").getRegionError();
-        assertThat(refused.getRequestForgotten().getRememberedFromMs()).isEqualTo(1);
-        assertThat(resolve(id(1)).getRegionError().hasRequestForgotten()).isTrue();
+        assertThat(refused.getSessionExpired().getMinSessionStartMs()).isEqualTo(1);
+        assertThat(resolve(id(1)).getRegionError().hasSessionExpired()).isTrue();
         RequestId renewed = id(1).toBuilder().setSessionStartMs(1).build();
         assertThat(swap(renewed, 1, "two").getSwapped().getVersion()).isEqualTo(2);
     }
@@ -170,8 +170,8 @@ class NumberedCallsTest {
         swap(id(1).toBuilder().setSessionStartMs(late).build(), 0, "one");
         awaitAllForgotten();
 
-        var refused = swap(id(1), 0, "one").getRegionError().getRequestForgotten();
-        assertThat(refused.getRememberedFromMs()).isEqualTo(late + 1);
+        var refused = swap(id(1), 0, "one").getRegionError().getSessionExpired();
+        assertThat(refused.getMinSessionStartMs()).isEqualTo(late + 1);
         RequestId next = id(1).toBuilder().setSessionStartMs(late + 1).build();
         assertThat(swap(next, 1, "two").getSwapped().getVersion()).isEqualTo(2);
         long noneForgotten = 0;

@@ -3,8 +3,8 @@ package io.flaredb.server.rpc;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.proto.meta.Peer;
-import io.flaredb.proto.region.GetCheckRequest;
-import io.flaredb.proto.region.GetCheckResponse;
+import io.flaredb.proto.region.GetHashRequest;
+import io.flaredb.proto.region.GetHashResponse;
 import io.flaredb.server.read.ReadLimits;
 import io.grpc.Context;
 import io.grpc.Status;
@@ -25,12 +25,12 @@ class RegionServiceTest {
     @TempDir Path dataDir;
 
     /** How a call ended. */
-    private static final class Ending implements StreamObserver<GetCheckResponse> {
+    private static final class Ending implements StreamObserver<GetHashResponse> {
         private final CompletableFuture<Status> status = new CompletableFuture<>();
-        private final List<GetCheckResponse> responses = new CopyOnWriteArrayList<>();
+        private final List<GetHashResponse> responses = new CopyOnWriteArrayList<>();
 
         @Override
-        public void onNext(GetCheckResponse response) {
+        public void onNext(GetHashResponse response) {
             responses.add(response);
         }
 
@@ -51,11 +51,11 @@ class RegionServiceTest {
         try (ServedStore store = new ServedStore(dataDir, ReadLimits.DEFAULT, failure -> {});
                 ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor()) {
             RegionService service = new RegionService(store.node());
-            GetCheckRequest neverStarted =
-                    GetCheckRequest.newBuilder().setContext(store.context()).setCheckId(9).build();
+            GetHashRequest neverStarted =
+                    GetHashRequest.newBuilder().setContext(store.context()).setCheckId(9).build();
             Context.current()
                     .withDeadlineAfter(100, TimeUnit.MILLISECONDS, timer)
-                    .run(() -> service.getCheck(neverStarted, ending));
+                    .run(() -> service.getHash(neverStarted, ending));
 
             Status status = ending.status.get(30, TimeUnit.SECONDS);
 
@@ -71,8 +71,8 @@ class RegionServiceTest {
         Ending ending = new Ending();
         try (ServedStore store = new ServedStore(dataDir, ReadLimits.DEFAULT, failure -> {})) {
             new RegionService(store.node())
-                    .getCheck(
-                            GetCheckRequest.newBuilder()
+                    .getHash(
+                            GetHashRequest.newBuilder()
                                     .setContext(store.context())
                                     .setCheckId(9)
                                     .setPeer(Peer.newBuilder().setId(70).setStoreId(7))

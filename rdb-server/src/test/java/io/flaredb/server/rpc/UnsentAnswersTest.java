@@ -3,8 +3,8 @@ package io.flaredb.server.rpc;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.flaredb.proto.kv.BatchAnswer;
 import io.flaredb.proto.kv.BatchCommandsResponse;
+import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.FlareKvGrpc.FlareKvImplBase;
 import io.flaredb.proto.kv.RawGetResponse;
 import org.junit.jupiter.api.Test;
@@ -24,9 +24,9 @@ class UnsentAnswersTest {
         return new CommandStream(new FlareKvImplBase() {}, out, Runnable::run, unsent, over -> {});
     }
 
-    private static BatchAnswer large() {
+    private static BatchResponse large() {
         ByteString value = ByteString.copyFrom(new byte[MAX_BYTES]);
-        return BatchAnswer.newBuilder()
+        return BatchResponse.newBuilder()
                 .setRawGet(RawGetResponse.newBuilder().setValue(value))
                 .build();
     }

@@ -1,0 +1,399 @@
+package io.flaredb.proto.kv;
+
+import com.google.protobuf.Message;
+import io.flaredb.proto.kv.BatchCommand.RequestCase;
+import io.grpc.MethodDescriptor;
+import io.grpc.MethodDescriptor.PrototypeMarshaller;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.BiConsumer;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Describes one key-value RPC of {@code kvrpc.proto}. The constants of this class are the table
+ * from which clients and stores send, bind and dispatch requests without per-operation code.
+ *
+ * <p>Instances are immutable and are compared by identity.
+ *
+ * @param <Q> the request message
+ * @param <R> the response message
+ */
+@NullMarked
+public final class KvMethod<Q, R> {
+    // Filled by define() during class initialization, so these must precede the constants.
+    private static final List<KvMethod<?, ?>> ALL = new ArrayList<>();
+    private static final Map<RequestCase, KvMethod<?, ?>> BATCHED =
+            new EnumMap<>(RequestCase.class);
+
+    public static final KvMethod<RawPutRequest, RawPutResponse> RAW_PUT =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getRawPutMethod(),
+                    RawPutRequest::getContext,
+                    RawPutResponse::hasRegionError,
+                    RawPutResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.RAW_PUT,
+                            BatchCommand::getRawPut,
+                            BatchCommand.Builder::setRawPut,
+                            BatchResponse::getRawPut,
+                            BatchResponse.Builder::setRawPut));
+
+    public static final KvMethod<RawGetRequest, RawGetResponse> RAW_GET =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getRawGetMethod(),
+                    RawGetRequest::getContext,
+                    RawGetResponse::hasRegionError,
+                    RawGetResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.RAW_GET,
+                            BatchCommand::getRawGet,
+                            BatchCommand.Builder::setRawGet,
+                            BatchResponse::getRawGet,
+                            BatchResponse.Builder::setRawGet));
+
+    public static final KvMethod<RawDeleteRequest, RawDeleteResponse> RAW_DELETE =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getRawDeleteMethod(),
+                    RawDeleteRequest::getContext,
+                    RawDeleteResponse::hasRegionError,
+                    RawDeleteResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.RAW_DELETE,
+                            BatchCommand::getRawDelete,
+                            BatchCommand.Builder::setRawDelete,
+                            BatchResponse::getRawDelete,
+                            BatchResponse.Builder::setRawDelete));
+
+    public static final KvMethod<RawScanRequest, RawScanResponse> RAW_SCAN =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getRawScanMethod(),
+                    RawScanRequest::getContext,
+                    RawScanResponse::hasRegionError,
+                    RawScanResponse::getRegionError);
+
+    public static final KvMethod<RawBatchGetRequest, RawBatchGetResponse> RAW_BATCH_GET =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getRawBatchGetMethod(),
+                    RawBatchGetRequest::getContext,
+                    RawBatchGetResponse::hasRegionError,
+                    RawBatchGetResponse::getRegionError);
+
+    public static final KvMethod<RawBatchPutRequest, RawBatchPutResponse> RAW_BATCH_PUT =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getRawBatchPutMethod(),
+                    RawBatchPutRequest::getContext,
+                    RawBatchPutResponse::hasRegionError,
+                    RawBatchPutResponse::getRegionError);
+
+    public static final KvMethod<DeleteRangeRequest, DeleteRangeResponse> RAW_DELETE_RANGE =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getRawDeleteRangeMethod(),
+                    DeleteRangeRequest::getContext,
+                    DeleteRangeResponse::hasRegionError,
+                    DeleteRangeResponse::getRegionError);
+
+    public static final KvMethod<CountRequest, CountResponse> RAW_COUNT =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getRawCountMethod(),
+                    CountRequest::getContext,
+                    CountResponse::hasRegionError,
+                    CountResponse::getRegionError);
+
+    public static final KvMethod<CompareAndSwapRequest, CompareAndSwapResponse> COMPARE_AND_SWAP =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getCompareAndSwapMethod(),
+                    CompareAndSwapRequest::getContext,
+                    CompareAndSwapResponse::hasRegionError,
+                    CompareAndSwapResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.COMPARE_AND_SWAP,
+                            BatchCommand::getCompareAndSwap,
+                            BatchCommand.Builder::setCompareAndSwap,
+                            BatchResponse::getCompareAndSwap,
+                            BatchResponse.Builder::setCompareAndSwap));
+
+    public static final KvMethod<CompareAndDeleteRequest, CompareAndSwapResponse>
+            COMPARE_AND_DELETE =
+                    define(
+                            Kind.WRITE,
+                            FlareKvGrpc.getCompareAndDeleteMethod(),
+                            CompareAndDeleteRequest::getContext,
+                            CompareAndSwapResponse::hasRegionError,
+                            CompareAndSwapResponse::getRegionError,
+                            new Batching<>(
+                                    RequestCase.COMPARE_AND_DELETE,
+                                    BatchCommand::getCompareAndDelete,
+                                    BatchCommand.Builder::setCompareAndDelete,
+                                    BatchResponse::getCompareAndDelete,
+                                    BatchResponse.Builder::setCompareAndDelete));
+
+    public static final KvMethod<CasPutRequest, CasPutResponse> CAS_PUT =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getCasPutMethod(),
+                    CasPutRequest::getContext,
+                    CasPutResponse::hasRegionError,
+                    CasPutResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.CAS_PUT,
+                            BatchCommand::getCasPut,
+                            BatchCommand.Builder::setCasPut,
+                            BatchResponse::getCasPut,
+                            BatchResponse.Builder::setCasPut));
+
+    public static final KvMethod<CasGetRequest, CasGetResponse> CAS_GET =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getCasGetMethod(),
+                    CasGetRequest::getContext,
+                    CasGetResponse::hasRegionError,
+                    CasGetResponse::getRegionError,
+                    new Batching<>(
+                            RequestCase.CAS_GET,
+                            BatchCommand::getCasGet,
+                            BatchCommand.Builder::setCasGet,
+                            BatchResponse::getCasGet,
+                            BatchResponse.Builder::setCasGet));
+
+    public static final KvMethod<CasScanRequest, CasScanResponse> CAS_SCAN =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getCasScanMethod(),
+                    CasScanRequest::getContext,
+                    CasScanResponse::hasRegionError,
+                    CasScanResponse::getRegionError);
+
+    public static final KvMethod<CasBatchGetRequest, CasBatchGetResponse> CAS_BATCH_GET =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getCasBatchGetMethod(),
+                    CasBatchGetRequest::getContext,
+                    CasBatchGetResponse::hasRegionError,
+                    CasBatchGetResponse::getRegionError);
+
+    public static final KvMethod<CasBatchRequest, CasBatchResponse> CAS_BATCH =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getCasBatchMethod(),
+                    CasBatchRequest::getContext,
+                    CasBatchResponse::hasRegionError,
+                    CasBatchResponse::getRegionError);
+
+    public static final KvMethod<DeleteRangeRequest, DeleteRangeResponse> CAS_DELETE_RANGE =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getCasDeleteRangeMethod(),
+                    DeleteRangeRequest::getContext,
+                    DeleteRangeResponse::hasRegionError,
+                    DeleteRangeResponse::getRegionError);
+
+    public static final KvMethod<CountRequest, CountResponse> CAS_COUNT =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getCasCountMethod(),
+                    CountRequest::getContext,
+                    CountResponse::hasRegionError,
+                    CountResponse::getRegionError);
+
+    public static final KvMethod<ResolveWriteRequest, ResolveWriteResponse> RESOLVE_WRITE =
+            define(
+                    Kind.RESOLVE,
+                    FlareKvGrpc.getResolveWriteMethod(),
+                    ResolveWriteRequest::getContext,
+                    ResolveWriteResponse::hasRegionError,
+                    ResolveWriteResponse::getRegionError);
+
+    /** The effect of a method, which determines when a client may retry it. */
+    public enum Kind {
+        /** Changes nothing. Always safe to retry. */
+        READ,
+        /** Changes keys. Safe to retry with the same request ID. */
+        WRITE,
+        /** Resolves and fences an earlier write. Changes no keys and is always safe to retry. */
+        RESOLVE
+    }
+
+    /**
+     * Wraps and unwraps the messages of a method that the {@code BatchCommands} stream can carry.
+     */
+    public static final class Batching<Q, R> {
+        private final RequestCase requestCase;
+        private final Function<BatchCommand, Q> getRequest;
+        private final BiConsumer<BatchCommand.Builder, Q> setRequest;
+        private final Function<BatchResponse, R> getResponse;
+        private final BiConsumer<BatchResponse.Builder, R> setResponse;
+
+        private Batching(
+                RequestCase requestCase,
+                Function<BatchCommand, Q> getRequest,
+                BiConsumer<BatchCommand.Builder, Q> setRequest,
+                Function<BatchResponse, R> getResponse,
+                BiConsumer<BatchResponse.Builder, R> setResponse) {
+            this.requestCase = requestCase;
+            this.getRequest = getRequest;
+            this.setRequest = setRequest;
+            this.getResponse = getResponse;
+            this.setResponse = setResponse;
+        }
+
+        public BatchCommand wrapRequest(long id, Q request) {
+            BatchCommand.Builder command = BatchCommand.newBuilder().setId(id);
+            setRequest.accept(command, request);
+            return command.build();
+        }
+
+        /** Returns the request of a command for which {@link KvMethod#of} returned this method. */
+        public Q unwrapRequest(BatchCommand command) {
+            return getRequest.apply(command);
+        }
+
+        public BatchResponse wrapResponse(long id, R response) {
+            BatchResponse.Builder envelope = BatchResponse.newBuilder().setId(id);
+            setResponse.accept(envelope, response);
+            return envelope.build();
+        }
+
+        /**
+         * Returns the response, or null if the envelope has an error or another method's response.
+         */
+        public @Nullable R unwrapResponse(BatchResponse envelope) {
+            return envelope.getResponseCase().getNumber() == requestCase.getNumber()
+                    ? getResponse.apply(envelope)
+                    : null;
+        }
+    }
+
+    private final int ordinal;
+    private final Kind kind;
+    private final MethodDescriptor<Q, R> descriptor;
+    private final Function<Q, RegionContext> getContext;
+    private final Predicate<R> hasRegionError;
+    private final Function<R, RegionError> getRegionError;
+    private final @Nullable Batching<Q, R> batching;
+
+    private KvMethod(
+            int ordinal,
+            Kind kind,
+            MethodDescriptor<Q, R> descriptor,
+            Function<Q, RegionContext> getContext,
+            Predicate<R> hasRegionError,
+            Function<R, RegionError> getRegionError,
+            @Nullable Batching<Q, R> batching) {
+        this.ordinal = ordinal;
+        this.kind = kind;
+        this.descriptor = descriptor;
+        this.getContext = getContext;
+        this.hasRegionError = hasRegionError;
+        this.getRegionError = getRegionError;
+        this.batching = batching;
+    }
+
+    private static <Q, R> KvMethod<Q, R> define(
+            Kind kind,
+            MethodDescriptor<Q, R> descriptor,
+            Function<Q, RegionContext> getContext,
+            Predicate<R> hasRegionError,
+            Function<R, RegionError> getRegionError) {
+        return define(kind, descriptor, getContext, hasRegionError, getRegionError, null);
+    }
+
+    private static <Q, R> KvMethod<Q, R> define(
+            Kind kind,
+            MethodDescriptor<Q, R> descriptor,
+            Function<Q, RegionContext> getContext,
+            Predicate<R> hasRegionError,
+            Function<R, RegionError> getRegionError,
+            @Nullable Batching<Q, R> batching) {
+        KvMethod<Q, R> method =
+                new KvMethod<>(
+                        ALL.size(),
+                        kind,
+                        descriptor,
+                        getContext,
+                        hasRegionError,
+                        getRegionError,
+                        batching);
+        ALL.add(method);
+        if (batching != null) {
+            BATCHED.put(batching.requestCase, method);
+        }
+        return method;
+    }
+
+    /** Returns all methods, ordered by {@link #ordinal()}. */
+    public static List<KvMethod<?, ?>> values() {
+        return Collections.unmodifiableList(ALL);
+    }
+
+    /** Returns the method of a stream command, or null if its request is missing or unknown. */
+    public static @Nullable KvMethod<?, ?> of(BatchCommand command) {
+        return BATCHED.get(command.getRequestCase());
+    }
+
+    /** Returns the index of this method in {@link #values()}. It may change between releases. */
+    public int ordinal() {
+        return ordinal;
+    }
+
+    /** Returns the name of the RPC, for example {@code RawPut}. */
+    public String name() {
+        return Objects.requireNonNull(descriptor.getBareMethodName());
+    }
+
+    public Kind kind() {
+        return kind;
+    }
+
+    /** Returns the descriptor of the unary RPC. */
+    public MethodDescriptor<Q, R> descriptor() {
+        return descriptor;
+    }
+
+    /**
+     * Returns the batch stream accessors, or null if the method is only available as a unary RPC.
+     */
+    public @Nullable Batching<Q, R> batching() {
+        return batching;
+    }
+
+    public RegionContext context(Q request) {
+        return getContext.apply(request);
+    }
+
+    /** Returns the region error of a response, or null if the response contains a result. */
+    public @Nullable RegionError regionError(R response) {
+        return hasRegionError.test(response) ? getRegionError.apply(response) : null;
+    }
+
+    /** Creates a response that contains only a region error. */
+    @SuppressWarnings("unchecked") // the builder comes from the prototype of R
+    public R errorResponse(RegionError error) {
+        var marshaller = (PrototypeMarshaller<R>) descriptor.getResponseMarshaller();
+        Message.Builder response =
+                ((Message) Objects.requireNonNull(marshaller.getMessagePrototype()))
+                        .newBuilderForType();
+        var field = response.getDescriptorForType().findFieldByName("region_error");
+        return (R) response.setField(field, error).build();
+    }
+
+    @Override
+    public String toString() {
+        return name();
+    }
+}

@@ -1,0 +1,5 @@
+/**
+ * The key-value protocol: the messages and stubs generated from {@code kvrpc.proto}, and {@link
+ * io.flaredb.proto.kv.KvMethod}, the table of its RPCs. Messages and methods are immutable.
+ */
+package io.flaredb.proto.kv;
