@@ -8,7 +8,7 @@
   </parent>
 
   <artifactId>rdb-server</artifactId>
-  <description>The store: gRPC handlers over regions, group commit.</description>
+  <description>The store: region peers, the request handler and the gRPC services.</description>
 
   <dependencies>
     <dependency>
@@ -38,6 +38,10 @@
     <dependency>
       <groupId>io.grpc</groupId>
       <artifactId>grpc-services</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.micrometer</groupId>
+      <artifactId>micrometer-core</artifactId>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>

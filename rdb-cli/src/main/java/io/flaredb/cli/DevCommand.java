@@ -100,7 +100,7 @@ final class DevCommand extends DaemonCommand {
                 replication.applyTo(
                         StoreOptions.defaults()
                                 .withStorage(memory.storage())
-                                .withAcceptsLoss(true) // there is no other store to get it from
+                                .withAllowDataLoss(true) // there is no other store to get it from
                                 .withInitialRegions(
                                         new InitialRegions(1, initialRegions.splitKeys())));
         PlacementDriverServer pd =

@@ -8,7 +8,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RefusedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.rpc.CannotListenException;
-import io.flaredb.server.placement.PlacementException;
+import io.flaredb.server.placement.PdException;
 import io.flaredb.storage.StorageException;
 import java.io.PrintStream;
 import java.util.List;
@@ -68,7 +68,7 @@ final class Failures {
             case Encoding.NotUtf8Exception e -> report(ExitCode.FAILED, message(e));
             case CannotListenException e -> report(ExitCode.FAILED, message(e));
             case StorageException e -> report(ExitCode.FAILED, message(e));
-            case PlacementException e ->
+            case PdException e ->
                     report(
                             e.isWorthRepeating() ? ExitCode.UNAVAILABLE : ExitCode.FAILED,
                             message(e));

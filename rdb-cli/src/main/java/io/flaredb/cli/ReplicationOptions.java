@@ -61,8 +61,8 @@ final class ReplicationOptions {
     StoreOptions applyTo(StoreOptions options) {
         return options.withLeaseReads(reads == Reads.LEASE)
                 .withElectionTimeout(electionTimeout)
-                .withRememberFor(rememberWrites)
-                .withSnapshotAfterEntries(snapshotAfter);
+                .withSessionTtl(rememberWrites)
+                .withSnapshotCount(snapshotAfter);
     }
 
     /** These options as another {@code flaredb} is to be given them. */

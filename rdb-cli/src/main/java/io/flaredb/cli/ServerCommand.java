@@ -84,7 +84,7 @@ final class ServerCommand extends DaemonCommand {
                         StoreOptions.defaults()
                                 .withStorage(memory.storage())
                                 .withJoinTimeout(joinTimeout)
-                                .withAcceptsLoss(acceptsLoss)
+                                .withAllowDataLoss(acceptsLoss)
                                 .withInitialRegions(
                                         new InitialRegions(
                                                 initialReplicas, initialRegions.splitKeys())));

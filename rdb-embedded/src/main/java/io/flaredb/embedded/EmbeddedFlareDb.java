@@ -13,7 +13,7 @@ import io.flaredb.pd.PlacementDriverOptions;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
-import io.flaredb.server.placement.PlacementException;
+import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.DataFolders;
 import io.flaredb.storage.StorageEngine;
@@ -45,7 +45,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
     private final StoreOptions storeOptions =
             StoreOptions.defaults()
                     .withStorage(StorageOptions.ofThisMachine())
-                    .withAcceptsLoss(true);
+                    .withAllowDataLoss(true);
 
     /** For {@link java.util.ServiceLoader}. */
     public EmbeddedFlareDb() {}
@@ -66,7 +66,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             }
         } catch (io.flaredb.storage.CorruptionException e) {
             throw new CorruptionException(String.valueOf(e.getMessage()), e);
-        } catch (StorageException | PlacementException e) {
+        } catch (StorageException | PdException e) {
             refuseIfInterrupted(dataDir); // by then a file that was being opened says so
             throw new RefusedException(String.valueOf(e.getMessage()), e);
         }

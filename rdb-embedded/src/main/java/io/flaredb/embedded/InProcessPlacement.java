@@ -14,14 +14,14 @@ import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
-import io.flaredb.server.placement.Placement;
-import io.flaredb.server.placement.PlacementException;
+import io.flaredb.server.placement.PdClient;
+import io.flaredb.server.placement.PdException;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
 
 /** The placement driver of the same process, as a store asks it. Thread-safe. */
-record InProcessPlacement(PlacementDriver driver) implements Placement {
+record InProcessPlacement(PlacementDriver driver) implements PdClient {
     @Override
     public RegisterStoreResponse register(RegisterStoreRequest request) {
         return ask(() -> driver.registerStore(request));
@@ -63,16 +63,15 @@ record InProcessPlacement(PlacementDriver driver) implements Placement {
         } catch (PlacementDriverException e) {
             String message = String.valueOf(e.getMessage());
             throw switch (e) {
-                case PlacementDriverException.Unavailable _ ->
-                        PlacementException.unreachable(message, e);
+                case PlacementDriverException.Unavailable _ -> PdException.unreachable(message, e);
                 case PlacementDriverException.AddressTaken _ ->
-                        PlacementException.addressTaken(message, e);
+                        PdException.addressTaken(message, e);
                 case PlacementDriverException.InvalidRequest _,
                         PlacementDriverException.WrongCluster _,
                         PlacementDriverException.StoreInUse _,
                         PlacementDriverException.OtherFirstRegions _,
                         PlacementDriverException.NotFound _ ->
-                        PlacementException.refused(message, e);
+                        PdException.refused(message, e);
             };
         }
     }

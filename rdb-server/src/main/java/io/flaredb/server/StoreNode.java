@@ -12,16 +12,16 @@ import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.raft.RaftGroup.Consistency;
 import io.flaredb.rpc.UuidBytes;
+import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.log.Applied;
 import io.flaredb.server.log.LogEntry;
 import io.flaredb.server.log.LogEntryCodec;
-import io.flaredb.server.placement.Placement;
-import io.flaredb.server.region.RegionChanges;
+import io.flaredb.server.placement.PdClient;
+import io.flaredb.server.region.ConfChangeCoordinator;
+import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.server.region.Regions;
-import io.flaredb.server.write.Backlog;
 import io.flaredb.storage.Command;
 import io.flaredb.storage.Fate;
 import io.flaredb.storage.NotWritableException;
@@ -79,9 +79,9 @@ public final class StoreNode implements AutoCloseable {
     private final StorageEngine engine;
     private final StoreOptions options;
     private final Consumer<Throwable> onFatal;
-    private final Backlog backlog;
+    private final RequestMemoryBudget backlog;
     private volatile StoreIdentity identity;
-    private volatile @Nullable Membership membership; // null: has not joined
+    private volatile @Nullable StoreRuntime membership; // null: has not joined
     private volatile boolean failed;
     private volatile boolean handedOver;
 
@@ -94,7 +94,7 @@ public final class StoreNode implements AutoCloseable {
         this.identity = identity;
         this.options = options;
         this.onFatal = onFatal;
-        this.backlog = new Backlog(MAX_WAITING_BYTES);
+        this.backlog = new RequestMemoryBudget(MAX_WAITING_BYTES);
     }
 
     /**
@@ -132,7 +132,7 @@ public final class StoreNode implements AutoCloseable {
      * @return how many other stores have yet to come before the cluster can begin: to be repeated;
      *     0: the store is a member
      */
-    public synchronized int join(Placement placement, String address) {
+    public synchronized int join(PdClient placement, String address) {
         engine.checkFolder(); // the disk may have been mounted while it waited
         StoreIdentity known = identity;
         RegisterStoreResponse registered =
@@ -143,7 +143,7 @@ public final class StoreNode implements AutoCloseable {
                                 .setStoreId(known.storeId())
                                 .setAddress(address)
                                 .setLogPosition(engine.replicas().durableLogPosition())
-                                .setAllowDataLoss(options.acceptsLoss())
+                                .setAllowDataLoss(options.allowDataLoss())
                                 .build());
         StoreIdentity member =
                 new StoreIdentity(
@@ -165,12 +165,12 @@ public final class StoreNode implements AutoCloseable {
             engine.writeIdentity(member); // last: what is not finished is begun again
             identity = member;
         }
-        membership = Membership.of(address, engine, member, placement, options, this::fail);
+        membership = StoreRuntime.of(address, engine, member, placement, options, this::fail);
         return 0;
     }
 
     /** The first store may have been started without being told how many there are to be. */
-    private void warnOfFewerReplicas(Placement placement, StoreIdentity member) {
+    private void warnOfFewerReplicas(PdClient placement, StoreIdentity member) {
         int wanted = options.initialRegions().replicas();
         int there =
                 placement
@@ -241,7 +241,7 @@ public final class StoreNode implements AutoCloseable {
 
     /** The replicas on this store; none until it has started. */
     public Collection<RegionPeer> regions() {
-        Membership member = membership;
+        StoreRuntime member = membership;
         return member == null ? List.of() : member.regions().all();
     }
 
@@ -251,7 +251,7 @@ public final class StoreNode implements AutoCloseable {
     }
 
     /** Changes of regions' members and leaders. */
-    public RegionChanges changes() {
+    public ConfChangeCoordinator changes() {
         return member().changes();
     }
 
@@ -262,7 +262,7 @@ public final class StoreNode implements AutoCloseable {
      */
     public RegionPeer replica(RegionContext context) {
         checkCluster(context.getClusterId());
-        Membership member = membership;
+        StoreRuntime member = membership;
         RegionPeer peer =
                 member == null ? null : member.regions().find(new RegionId(context.getRegionId()));
         if (peer == null) {
@@ -358,7 +358,7 @@ public final class StoreNode implements AutoCloseable {
     private static Fate fate(Applied applied) {
         return switch (applied) {
             case Applied.Ended(Fate.Forgotten(long rememberedFromMillis)) ->
-                    throw RegionErrors.requestForgotten(rememberedFromMillis);
+                    throw RegionErrors.sessionExpired(rememberedFromMillis);
             case Applied.Ended(Fate fate) -> fate;
             case Applied.Refused(String why) -> throw new IllegalArgumentException(why);
             case Applied.Several _, Applied.Done _ ->
@@ -377,7 +377,7 @@ public final class StoreNode implements AutoCloseable {
     }
 
     /**
-     * Makes a replica for another store's leader, see {@link Regions#create}.
+     * Makes a replica for another store's leader, see {@link PeerRegistry#create}.
      *
      * @throws RegionException ClusterMismatch
      */
@@ -387,7 +387,7 @@ public final class StoreNode implements AutoCloseable {
     }
 
     /**
-     * Removes a replica for another store's leader, see {@link Regions#remove}.
+     * Removes a replica for another store's leader, see {@link PeerRegistry#remove}.
      *
      * @throws RegionException ClusterMismatch
      */
@@ -403,8 +403,8 @@ public final class StoreNode implements AutoCloseable {
         }
     }
 
-    private Membership member() {
-        Membership member = membership;
+    private StoreRuntime member() {
+        StoreRuntime member = membership;
         if (member == null) {
             throw new IllegalStateException("the store has not joined a cluster yet");
         }
@@ -420,7 +420,7 @@ public final class StoreNode implements AutoCloseable {
      */
     public void handOver() {
         backlog.close();
-        Membership member = membership;
+        StoreRuntime member = membership;
         if (member == null || failed || handedOver) {
             return;
         }
@@ -439,7 +439,7 @@ public final class StoreNode implements AutoCloseable {
     /** Hands over, stops the replicas and heartbeats, closes the data folder. */
     @Override
     public synchronized void close() {
-        Membership member = membership;
+        StoreRuntime member = membership;
         if (member != null) {
             member.heartbeats().close();
             handOver();

@@ -7,29 +7,29 @@ import java.util.function.Consumer;
 /**
  * How a store works. Start from {@link #defaults()}.
  *
- * @param rememberFor how long a client may be idle before the outcomes of its writes are forgotten;
+ * @param sessionTtl how long a client may be idle before the outcomes of its writes are forgotten;
  *     a repeat that comes later is refused; 1 s to 1 day
  * @param initialRegions what the store asks for if the cluster has no regions yet
  * @param leaseReads whether a leader trusts its lease instead of asking a majority before a read;
  *     faster, and linearizable only as long as no clock runs away
  * @param electionTimeout silence after which a follower looks for a new leader; 100 ms to 60 s
- * @param snapshotAfterEntries applied entries after which a region's log is cut; 1 or more
+ * @param snapshotCount applied entries after which a region's log is cut; 1 or more
  * @param heartbeatInterval how often it tells the placement driver that it is alive; 100 ms to 1
  *     minute
  * @param joinTimeout how long it waits at its start for the placement driver to answer
- * @param acceptsLoss whether it starts although the placement driver knows that its data folder had
- *     more once: it may have voted, and answered writes, that it knows nothing of
+ * @param allowDataLoss whether it starts although the placement driver knows that its data folder
+ *     had more once: it may have voted, and answered writes, that it knows nothing of
  */
 public record StoreOptions(
         StorageOptions storage,
-        Duration rememberFor,
+        Duration sessionTtl,
         InitialRegions initialRegions,
         boolean leaseReads,
         Duration electionTimeout,
-        long snapshotAfterEntries,
+        long snapshotCount,
         Duration heartbeatInterval,
         Duration joinTimeout,
-        boolean acceptsLoss) {
+        boolean allowDataLoss) {
 
     /** What holds where nothing else is said. */
     public static StoreOptions defaults() {
@@ -51,7 +51,7 @@ public record StoreOptions(
     }
 
     /** The same, remembering the outcomes of writes for another time. */
-    public StoreOptions withRememberFor(Duration other) {
+    public StoreOptions withSessionTtl(Duration other) {
         return with(draft -> draft.rememberFor = other);
     }
 
@@ -71,7 +71,7 @@ public record StoreOptions(
     }
 
     /** The same with another length of the log at which it is cut. */
-    public StoreOptions withSnapshotAfterEntries(long other) {
+    public StoreOptions withSnapshotCount(long other) {
         return with(draft -> draft.snapshotAfterEntries = other);
     }
 
@@ -86,7 +86,7 @@ public record StoreOptions(
     }
 
     /** The same, starting or not with a data folder that has lost what it had confirmed. */
-    public StoreOptions withAcceptsLoss(boolean other) {
+    public StoreOptions withAllowDataLoss(boolean other) {
         return with(draft -> draft.acceptsLoss = other);
     }
 
@@ -110,14 +110,14 @@ public record StoreOptions(
 
         Draft(StoreOptions from) {
             storage = from.storage;
-            rememberFor = from.rememberFor;
+            rememberFor = from.sessionTtl;
             initialRegions = from.initialRegions;
             leaseReads = from.leaseReads;
             electionTimeout = from.electionTimeout;
-            snapshotAfterEntries = from.snapshotAfterEntries;
+            snapshotAfterEntries = from.snapshotCount;
             heartbeatInterval = from.heartbeatInterval;
             joinTimeout = from.joinTimeout;
-            acceptsLoss = from.acceptsLoss;
+            acceptsLoss = from.allowDataLoss;
         }
 
         StoreOptions finished() {
@@ -135,7 +135,7 @@ public record StoreOptions(
     }
 
     public StoreOptions {
-        check("remember-writes", rememberFor, "1 s to 1 day", 1_000, 86_400_000);
+        check("remember-writes", sessionTtl, "1 s to 1 day", 1_000, 86_400_000);
         check("election-timeout", electionTimeout, "100 ms to 60 s", 100, 60_000);
         check("heartbeat-interval", heartbeatInterval, "100 ms to 1 min", 100, 60_000);
     }

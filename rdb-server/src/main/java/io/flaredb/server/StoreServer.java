@@ -3,10 +3,10 @@ package io.flaredb.server;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
-import io.flaredb.server.placement.PlacementException;
-import io.flaredb.server.placement.RemotePlacement;
-import io.flaredb.server.read.ReadLimits;
-import io.flaredb.server.read.ReadPool;
+import io.flaredb.server.admission.ReadLimits;
+import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.placement.GrpcPdClient;
+import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.rpc.KvService;
@@ -42,14 +42,14 @@ public final class StoreServer implements AutoCloseable {
     private final ReadPool reads;
     private final KvService keys;
     private final RpcServer server;
-    private final RemotePlacement placement;
+    private final GrpcPdClient placement;
 
     private StoreServer(
             StoreNode node,
             ReadPool reads,
             KvService keys,
             RpcServer server,
-            RemotePlacement placement) {
+            GrpcPdClient placement) {
         this.node = node;
         this.reads = reads;
         this.keys = keys;
@@ -66,7 +66,7 @@ public final class StoreServer implements AutoCloseable {
      * @throws io.flaredb.storage.StorageException if the folder is in use, not a store's, or
      *     corrupt
      * @throws io.flaredb.rpc.CannotListenException if the address is taken
-     * @throws PlacementException if the placement driver refuses the store or does not answer
+     * @throws PdException if the placement driver refuses the store or does not answer
      * @throws CancellationException if this thread is interrupted while the store joins, whose flag
      *     is cleared as {@link InterruptedException} does it
      */
@@ -84,7 +84,7 @@ public final class StoreServer implements AutoCloseable {
                 };
         StoreNode node = StoreNode.open(dataDir, options, noted);
         ReadPool reads = new ReadPool(ReadLimits.DEFAULT);
-        RemotePlacement placement = new RemotePlacement(placementDriver);
+        GrpcPdClient placement = new GrpcPdClient(placementDriver);
         EventLoops loops = new EventLoops();
         KvService keys = new KvService(node, reads, noted, loops);
         RpcServer server;
@@ -135,7 +135,7 @@ public final class StoreServer implements AutoCloseable {
                                 + " to begin the cluster with";
                 // However long it takes: the placement driver is there, and so is this store.
                 deadlineNanos = System.nanoTime() + options.joinTimeout().toNanos();
-            } catch (PlacementException e) {
+            } catch (PdException e) {
                 if (!e.isWorthRepeating()) {
                     throw e.isRefusal() ? e.about("data folder " + dataDir) : e;
                 }

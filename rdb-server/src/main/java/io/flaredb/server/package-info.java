@@ -1,9 +1,9 @@
 /**
- * A store: regions on one RocksDB, served over gRPC ({@link io.flaredb.server.StoreServer}) or to
- * the same process ({@link io.flaredb.server.StoreNode}).
+ * Assembles a store. {@link io.flaredb.server.StoreNode} owns the storage engine, the region peers
+ * and the request handler, and {@link io.flaredb.server.StoreServer} serves a node over gRPC. An
+ * embedded store uses a node directly.
  *
- * <p>Writes belong to the apply thread of their region's group, reads to a small pool, heartbeats
- * to a thread of their own; gRPC's event loops only hand over.
+ * <p>Both classes are thread-safe. Starting and closing them blocks the calling thread.
  */
 @NullMarked
 package io.flaredb.server;

@@ -11,7 +11,7 @@ import io.flaredb.proto.kv.RegionError.KindCase;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
-import io.flaredb.server.placement.PlacementException;
+import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.ChangeRefusedException;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -38,13 +38,13 @@ class StoreNodeTest {
                     .build();
 
     private static final Peer HERE =
-            Peer.newBuilder().setId(9).setStoreId(FakePlacement.STORE_ID).build();
+            Peer.newBuilder().setId(9).setStoreId(FakePdClient.STORE_ID).build();
 
     private static final StoreOptions OPTIONS =
             StoreOptions.defaults().withHeartbeatInterval(Duration.ofMillis(100));
 
     @TempDir Path dataDir;
-    private final FakePlacement placement = new FakePlacement();
+    private final FakePdClient placement = new FakePdClient();
 
     @Test
     void theFirstStoreTakesTheFirstRegionAndKeepsItOverARestart() throws Exception {
@@ -52,7 +52,7 @@ class StoreNodeTest {
             assertThat(node.regions()).isEmpty();
             start(node);
             RegionPeer region = node.regionOf(Bytes.utf8("k"));
-            assertThat(region.self().getStoreId()).isEqualTo(FakePlacement.STORE_ID);
+            assertThat(region.self().getStoreId()).isEqualTo(FakePdClient.STORE_ID);
             node.propose(region, new Command.RawPut(Bytes.utf8("k"), Bytes.utf8("v")))
                     .get(30, TimeUnit.SECONDS);
         }
@@ -199,14 +199,14 @@ class StoreNodeTest {
         List<Throwable> fatal = new CopyOnWriteArrayList<>();
         try (StoreNode node = StoreNode.open(dataDir, OPTIONS, fatal::add)) {
             start(node);
-            placement.refusal = PlacementException.refused("another cluster", new Throwable());
+            placement.refusal = PdException.refused("another cluster", new Throwable());
             int before = placement.storeHeartbeats.size();
             await().atMost(Duration.ofSeconds(30))
                     .until(() -> placement.storeHeartbeats.size() >= before + 2);
             assertThat(fatal).isEmpty();
 
-            PlacementException taken =
-                    PlacementException.addressTaken("store 6 has its address", new Throwable());
+            PdException taken =
+                    PdException.addressTaken("store 6 has its address", new Throwable());
             placement.refusal = taken;
             await().atMost(Duration.ofSeconds(30)).until(() -> fatal.contains(taken));
         }

@@ -28,7 +28,7 @@ public final class TestStores implements AutoCloseable {
                     .withHeartbeatInterval(Duration.ofMillis(100));
 
     private final Path dir;
-    private final SharedPlacement placement;
+    private final SharedPdClient placement;
     private final TreeMap<Long, Running> running = new TreeMap<>();
 
     private record Running(StoreNode node, RpcServer server) {
@@ -43,7 +43,7 @@ public final class TestStores implements AutoCloseable {
      */
     public TestStores(Path dir, long... members) {
         this.dir = dir;
-        this.placement = new SharedPlacement(members);
+        this.placement = new SharedPdClient(members);
     }
 
     /** Starts a store, or starts it again. */

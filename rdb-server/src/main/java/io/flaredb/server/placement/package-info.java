@@ -1,7 +1,8 @@
 /**
- * The store's side of its talk with the placement driver: registration, bootstrap, heartbeats.
+ * Clients for the placement driver (PD) and for the administration service of other stores, and the
+ * cache of store addresses.
  *
- * <p>Heartbeats have a thread of their own, which is the only one that waits for the answers.
+ * <p>The clients are thread-safe and block the calling thread. Event loops must not call them.
  */
 @NullMarked
 package io.flaredb.server.placement;

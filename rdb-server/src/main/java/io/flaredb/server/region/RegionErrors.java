@@ -41,7 +41,7 @@ public final class RegionErrors {
     public static RegionException notLeader(RegionPeer region, @Nullable Peer leader) {
         NotLeader.Builder error = NotLeader.newBuilder().setRegionId(region.id().value());
         // This one may have lost the lead a moment ago and not know yet who has it.
-        if (leader != null && !leader.equals(Regions.raftPeer(region.self()))) {
+        if (leader != null && !leader.equals(PeerRegistry.raftPeer(region.self()))) {
             error.setLeader(
                     io.flaredb.proto.meta.Peer.newBuilder()
                             .setId(leader.peerId())
@@ -116,7 +116,7 @@ public final class RegionErrors {
      *
      * @param rememberedFromMillis a session that begins then is not taken for a forgotten one
      */
-    public static RegionException requestForgotten(long rememberedFromMillis) {
+    public static RegionException sessionExpired(long rememberedFromMillis) {
         return new RegionException(
                 RegionError.newBuilder()
                         .setSessionExpired(

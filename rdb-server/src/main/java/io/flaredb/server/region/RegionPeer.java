@@ -47,13 +47,14 @@ public final class RegionPeer implements RegionMachine.Description {
     private final RegionChecks checks = new RegionChecks();
     private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
     private final AtomicBoolean changing = new AtomicBoolean();
-    private final Accepted accepted = new Accepted(this);
+    private final PendingProposals accepted = new PendingProposals(this);
     private final AtomicInteger beginnings = new AtomicInteger();
     private final AtomicLong installations = new AtomicLong();
-    private final Proposals proposals;
-    private final ReadRounds readIndexRounds =
-            new ReadRounds(() -> askForReadIndex(Consistency.READ_INDEX));
-    private final ReadRounds leaseRounds = new ReadRounds(() -> askForReadIndex(Consistency.LEASE));
+    private final ProposalBatcher proposals;
+    private final ReadIndexBatcher readIndexRounds =
+            new ReadIndexBatcher(() -> askForReadIndex(Consistency.READ_INDEX));
+    private final ReadIndexBatcher leaseRounds =
+            new ReadIndexBatcher(() -> askForReadIndex(Consistency.LEASE));
     private volatile Region descriptor;
     private volatile boolean assumed; // that its own peer is a member, ahead of the descriptor
     private volatile boolean removed; // its records are gone, or about to go
@@ -66,15 +67,15 @@ public final class RegionPeer implements RegionMachine.Description {
     /**
      * @param descriptor its epoch and peers may be behind those of other replicas
      * @param self the peer on this store
-     * @param inStore see {@link Proposals}
+     * @param inStore see {@link ProposalBatcher}
      */
-    RegionPeer(StorageEngine engine, Region descriptor, Peer self, UnderWay inStore) {
+    RegionPeer(StorageEngine engine, Region descriptor, Peer self, ProposalLimiter inStore) {
         this.engine = engine;
         this.descriptor = descriptor;
         this.id = new RegionId(descriptor.getId());
         this.range = rangeOf(descriptor);
         this.self = self;
-        this.proposals = new Proposals(this::proposeToGroup, inStore);
+        this.proposals = new ProposalBatcher(this::proposeToGroup, inStore);
     }
 
     /** The keys of a region. */
@@ -345,7 +346,7 @@ public final class RegionPeer implements RegionMachine.Description {
         return Stream.of(descriptor, elsewhere)
                 .flatMap(region -> region.getPeersList().stream())
                 .distinct()
-                .map(Regions::raftPeer)
+                .map(PeerRegistry::raftPeer)
                 .toList();
     }
 

@@ -4,7 +4,7 @@ import io.flaredb.proto.kv.RegionError;
 import io.flaredb.raft.OutcomeUnknownException;
 import io.flaredb.rpc.Seldom;
 import io.flaredb.server.log.NotCheckedException;
-import io.flaredb.server.placement.PlacementException;
+import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.ChangeFailedException;
 import io.flaredb.server.region.ChangeRefusedException;
 import io.flaredb.server.region.RegionErrors;
@@ -90,7 +90,7 @@ record Answer<R>(StreamObserver<R> out, Function<RegionError, R> refused) {
             case ChangeFailedException e -> end(Status.UNAVAILABLE, e);
             case NotCheckedException e -> end(Status.UNAVAILABLE, e);
             // It is asked for nothing but what a change needs before it begins.
-            case PlacementException e -> end(Status.FAILED_PRECONDITION, e);
+            case PdException e -> end(Status.FAILED_PRECONDITION, e);
             case WriteFailedException e -> end(Status.UNKNOWN, e);
             case CorruptionException e -> end(Status.DATA_LOSS, e);
             case ReadFailedException e -> {

@@ -10,11 +10,11 @@ final class CallAnswer<R> implements StreamObserver<R> {
     private static final long OVER = -1;
 
     private final ServerCallStreamObserver<R> out;
-    private final UnsentAnswers unsent;
+    private final ResponseMemoryBudget unsent;
     private final AtomicLong unsentBytes = new AtomicLong(); // of this one; OVER: nobody waits
 
     /** To be made while the call is being started. */
-    CallAnswer(ServerCallStreamObserver<R> out, UnsentAnswers unsent) {
+    CallAnswer(ServerCallStreamObserver<R> out, ResponseMemoryBudget unsent) {
         this.out = out;
         this.unsent = unsent;
         out.setOnCloseHandler(this::over);

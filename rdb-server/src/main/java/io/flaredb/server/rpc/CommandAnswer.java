@@ -11,7 +11,8 @@ import java.util.function.BiConsumer;
  *
  * @param packing puts a response in its envelope
  */
-record CommandAnswer<R>(CommandStream stream, long id, BiConsumer<BatchResponse.Builder, R> packing)
+record CommandAnswer<R>(
+        ServerCommandStream stream, long id, BiConsumer<BatchResponse.Builder, R> packing)
         implements StreamObserver<R> {
 
     @Override

@@ -29,7 +29,7 @@ import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.read.ReadPool;
+import io.flaredb.server.admission.ReadPool;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import java.util.Set;
@@ -42,8 +42,8 @@ public final class KvService extends FlareKvImplBase {
     private final ReadCalls reads;
     private final WriteCalls writes;
     private final EventLoops loops;
-    private final UnsentAnswers unsent;
-    private final Set<CommandStream> streams = ConcurrentHashMap.newKeySet();
+    private final ResponseMemoryBudget unsent;
+    private final Set<ServerCommandStream> streams = ConcurrentHashMap.newKeySet();
     private volatile boolean ended;
 
     /**
@@ -55,7 +55,7 @@ public final class KvService extends FlareKvImplBase {
         this.reads = new ReadCalls(node, reads, onFatal);
         this.writes = new WriteCalls(node);
         this.loops = loops;
-        this.unsent = new UnsentAnswers(reads.limits().maxUnsentBytes());
+        this.unsent = new ResponseMemoryBudget(reads.limits().maxUnsentBytes());
     }
 
     /**
@@ -153,8 +153,8 @@ public final class KvService extends FlareKvImplBase {
     @Override
     public StreamObserver<BatchCommandsRequest> batchCommands(
             StreamObserver<BatchCommandsResponse> out) {
-        CommandStream stream =
-                new CommandStream(
+        ServerCommandStream stream =
+                new ServerCommandStream(
                         this,
                         (ServerCallStreamObserver<BatchCommandsResponse>) out,
                         loops.current(),
@@ -173,6 +173,6 @@ public final class KvService extends FlareKvImplBase {
      */
     public void endStreams() {
         ended = true;
-        streams.forEach(CommandStream::end);
+        streams.forEach(ServerCommandStream::end);
     }
 }

@@ -15,7 +15,7 @@ import io.flaredb.proto.kv.RawScanRequest;
 import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.read.ReadPool;
+import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.CorruptionException;

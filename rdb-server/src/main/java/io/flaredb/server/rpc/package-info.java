@@ -1,9 +1,9 @@
 /**
- * The store's gRPC service: checks requests at the door, hands them to the region's write path or
- * the read pool, and words the answers.
+ * The store's gRPC services. The key-value service only adapts unary calls and the batch stream to
+ * {@link io.flaredb.server.request.KvHandler}.
  *
- * <p>Handlers run on gRPC's event loops and never block. So do the answers of a stream of commands;
- * those of other calls are sent by whichever thread has them.
+ * <p>Calls arrive on gRPC event loops, which must never block. A stream's responses are sent by its
+ * event loop. A unary response is sent by the thread that produces it.
  */
 @NullMarked
 package io.flaredb.server.rpc;

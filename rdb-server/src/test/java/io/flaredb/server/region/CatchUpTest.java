@@ -39,8 +39,8 @@ class CatchUpTest {
 
     @Test
     void becomesAMemberOnceItAnswers() {
-        OtherStores others =
-                new OtherStores() {
+        StoreAdminClient others =
+                new StoreAdminClient() {
                     @Override
                     public void createReplica(Region region, Peer peer) {
                         asked.add(peer);
@@ -55,7 +55,7 @@ class CatchUpTest {
                     }
                 };
         Region now =
-                new RegionChanges(others, NEW::getId, Duration.ofSeconds(1))
+                new ConfChangeCoordinator(others, NEW::getId, Duration.ofSeconds(1))
                         .addPeer(stores.leader(), 2);
 
         assertThat(now.getPeersList()).contains(NEW);

@@ -26,9 +26,9 @@ class LaggingDescriptorTest {
 
     @TempDir Path dir;
     private final List<Peer> made = new CopyOnWriteArrayList<>();
-    private final RegionChanges changes =
-            new RegionChanges(
-                    new OtherStores() {
+    private final ConfChangeCoordinator changes =
+            new ConfChangeCoordinator(
+                    new StoreAdminClient() {
                         @Override
                         public void createReplica(Region region, Peer peer) {
                             made.add(peer);
@@ -51,7 +51,7 @@ class LaggingDescriptorTest {
         leader.beginHandOver(Duration.ZERO); // nothing is proposed: neither are descriptors
         stores.node(2).createReplica(stores.clusterId(), leader.descriptor(), VOTER, 0);
         await().atMost(TestStores.DEADLINE)
-                .until(() -> isDone(leader.group().addPeer(Regions.raftPeer(VOTER))));
+                .until(() -> isDone(leader.group().addPeer(PeerRegistry.raftPeer(VOTER))));
         assertThat(leader.descriptor().getPeersList()).doesNotContain(VOTER);
     }
 
@@ -91,7 +91,7 @@ class LaggingDescriptorTest {
 
         RegionPeer leader = stores.leader();
         leader.endHandOver();
-        RegionChanges.describe(leader);
+        ConfChangeCoordinator.describe(leader);
         await().atMost(TestStores.DEADLINE)
                 .ignoreException(RegionException.class)
                 .untilAsserted(voter::checkIsMember);
@@ -121,7 +121,9 @@ class LaggingDescriptorTest {
         await().atMost(TestStores.DEADLINE)
                 .until(() ->
                         !old.leads()
-                                || isDone(old.group().transferLeadership(Regions.raftPeer(VOTER))));
+                                || isDone(
+                                        old.group()
+                                                .transferLeadership(PeerRegistry.raftPeer(VOTER))));
 
         await().atMost(TestStores.DEADLINE)
                 .until(() -> stores.known().getPeersList().contains(VOTER));

@@ -44,7 +44,10 @@ class RegionPeerTest {
         engine = StorageEngine.open(dataDir, StorageOptions.defaults(), Role.STORE);
         peer =
                 new RegionPeer(
-                        engine, FROM_B_TO_D, FROM_B_TO_D.getPeers(0), new UnderWay(Runnable::run));
+                        engine,
+                        FROM_B_TO_D,
+                        FROM_B_TO_D.getPeers(0),
+                        new ProposalLimiter(Runnable::run));
     }
 
     @AfterEach

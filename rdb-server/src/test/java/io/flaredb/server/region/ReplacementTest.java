@@ -93,7 +93,7 @@ class ReplacementTest {
         });
     }
 
-    private RegionChanges changes(RegionPeer leader) {
+    private ConfChangeCoordinator changes(RegionPeer leader) {
         return stores.node(leader.self().getStoreId()).changes();
     }
 

@@ -7,7 +7,7 @@ import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.proto.kv.RegionContext;
-import io.flaredb.server.read.ReadLimits;
+import io.flaredb.server.admission.ReadLimits;
 import io.grpc.stub.StreamObserver;
 import java.nio.file.Path;
 import java.util.List;
@@ -74,8 +74,8 @@ class AbandonedReadTest {
     void ofACallIsNotCarriedOut() {
         FakeCall<RawGetResponse> left = new FakeCall<>();
         FakeCall<RawGetResponse> waits = new FakeCall<>();
-        read("left", new CallAnswer<>(left, new UnsentAnswers(1)));
-        read("waits", new CallAnswer<>(waits, new UnsentAnswers(1)));
+        read("left", new CallAnswer<>(left, new ResponseMemoryBudget(1)));
+        read("waits", new CallAnswer<>(waits, new ResponseMemoryBudget(1)));
         left.onCancel.run();
         letThemRead();
 
@@ -95,9 +95,13 @@ class AbandonedReadTest {
     }
 
     private CommandAnswer<RawGetResponse> command(FakeCall<BatchCommandsResponse> out) {
-        CommandStream stream =
-                new CommandStream(
-                        store.service(), out, Runnable::run, new UnsentAnswers(1), over -> {});
+        ServerCommandStream stream =
+                new ServerCommandStream(
+                        store.service(),
+                        out,
+                        Runnable::run,
+                        new ResponseMemoryBudget(1),
+                        over -> {});
         return new CommandAnswer<>(stream, 1, (to, answer) -> to.setRawGet(answer));
     }
 }

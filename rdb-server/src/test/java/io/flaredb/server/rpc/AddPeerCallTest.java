@@ -6,9 +6,9 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.Store;
 import io.flaredb.proto.pd.StoreStatus;
-import io.flaredb.server.placement.PlacementException;
-import io.flaredb.server.placement.StoreDirectory;
-import io.flaredb.server.placement.StoreLinks;
+import io.flaredb.server.placement.GrpcStoreAdminClient;
+import io.flaredb.server.placement.PdException;
+import io.flaredb.server.placement.StoreAddressCache;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.util.List;
@@ -46,13 +46,13 @@ class AddPeerCallTest {
 
     @Test
     void nothingHasHappenedWhereTheNewStoreIsDown() {
-        StoreDirectory directory = new StoreDirectory();
+        StoreAddressCache directory = new StoreAddressCache();
         directory.update(
                 List.of(
                         StoreStatus.newBuilder()
                                 .setStore(Store.newBuilder().setId(4).setAddress("127.0.0.1:1"))
                                 .build()));
-        StoreLinks links = new StoreLinks(directory, () -> {}, 1, region -> 0);
+        GrpcStoreAdminClient links = new GrpcStoreAdminClient(directory, () -> {}, 1, region -> 0);
         Peer peer = Peer.newBuilder().setId(7).setStoreId(4).build();
         Status status = statusOf(() -> links.createReplica(Region.getDefaultInstance(), peer));
         assertThat(status.getCode()).isEqualTo(Status.Code.FAILED_PRECONDITION);
@@ -64,7 +64,7 @@ class AddPeerCallTest {
     void nothingHasHappenedWhereThePlacementDriverIsDown() {
         Status status =
                 statusOf(() -> {
-                    throw PlacementException.unreachable("it is away", new RuntimeException());
+                    throw PdException.unreachable("it is away", new RuntimeException());
                 });
         assertThat(status.getCode()).isEqualTo(Status.Code.FAILED_PRECONDITION);
         assertThat(status.getDescription()).isEqualTo("it is away");

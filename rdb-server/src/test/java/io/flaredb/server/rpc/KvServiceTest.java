@@ -26,7 +26,7 @@ import io.flaredb.proto.kv.RawScanRequest;
 import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.VersionedEntry;
-import io.flaredb.server.read.ReadLimits;
+import io.flaredb.server.admission.ReadLimits;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
 import io.grpc.ManagedChannel;

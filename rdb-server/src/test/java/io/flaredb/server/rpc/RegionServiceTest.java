@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.region.GetHashRequest;
 import io.flaredb.proto.region.GetHashResponse;
-import io.flaredb.server.read.ReadLimits;
+import io.flaredb.server.admission.ReadLimits;
 import io.grpc.Context;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;

@@ -8,7 +8,7 @@ import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RegionContext;
-import io.flaredb.server.read.ReadLimits;
+import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.region.RegionPeer;
 import io.grpc.stub.StreamObserver;
 import java.nio.file.Path;

@@ -7,11 +7,11 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
-import io.flaredb.server.FakePlacement;
+import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
-import io.flaredb.server.read.ReadLimits;
-import io.flaredb.server.read.ReadPool;
+import io.flaredb.server.admission.ReadLimits;
+import io.flaredb.server.admission.ReadPool;
 import io.grpc.ManagedChannel;
 import io.grpc.ManagedChannelBuilder;
 import java.nio.file.Path;
@@ -33,12 +33,12 @@ final class ServedStore implements AutoCloseable {
 
     ServedStore(
             Path dataDir, StoreOptions options, ReadLimits limits, Consumer<Throwable> onFatal) {
-        this(dataDir, new FakePlacement(), options, limits, onFatal);
+        this(dataDir, new FakePdClient(), options, limits, onFatal);
     }
 
     ServedStore(
             Path dataDir,
-            FakePlacement placement,
+            FakePdClient placement,
             StoreOptions options,
             ReadLimits limits,
             Consumer<Throwable> onFatal) {

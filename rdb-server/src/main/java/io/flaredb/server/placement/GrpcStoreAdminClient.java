@@ -1,0 +1,93 @@
+package io.flaredb.server.placement;
+
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.region.CreateReplicaRequest;
+import io.flaredb.proto.region.DestroyReplicaRequest;
+import io.flaredb.proto.region.FlareRegionGrpc;
+import io.flaredb.proto.region.FlareRegionGrpc.FlareRegionBlockingStub;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.RpcChannel;
+import io.flaredb.server.region.ChangeRefusedException;
+import io.flaredb.server.region.StoreAdminClient;
+import io.grpc.ManagedChannel;
+import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.function.ToLongFunction;
+
+/**
+ * Asks other stores to make and remove replicas: seldom enough for a connection each time.
+ *
+ * @param refresh brings the directory up to date, for a store that has just come
+ * @param clusterId both must belong to
+ * @param sizeBytes of a region's records, about
+ */
+public record GrpcStoreAdminClient(
+        StoreAddressCache stores,
+        Runnable refresh,
+        long clusterId,
+        ToLongFunction<Region> sizeBytes)
+        implements StoreAdminClient {
+    private static final long CALL_SECONDS = 30;
+
+    @Override
+    public void createReplica(Region region, Peer peer) {
+        CreateReplicaRequest request =
+                CreateReplicaRequest.newBuilder()
+                        .setClusterId(clusterId)
+                        .setRegion(region)
+                        .setPeer(peer)
+                        .setApproximateSizeBytes(sizeBytes.applyAsLong(region))
+                        .build();
+        call(peer.getStoreId(), stub -> stub.createReplica(request));
+    }
+
+    @Override
+    public void destroyReplica(Region region, Peer peer) {
+        DestroyReplicaRequest request =
+                DestroyReplicaRequest.newBuilder()
+                        .setClusterId(clusterId)
+                        .setRegion(region)
+                        .setPeer(peer)
+                        .build();
+        call(peer.getStoreId(), stub -> stub.destroyReplica(request));
+    }
+
+    private void call(long storeId, Consumer<FlareRegionBlockingStub> rpc) {
+        HostAndPort address = stores.of(storeId);
+        if (address == null) {
+            refresh.run();
+            address = stores.of(storeId);
+        }
+        if (address == null) {
+            throw new IllegalArgumentException(
+                    "no store %s serves anywhere: see the list of stores"
+                            .formatted(Long.toUnsignedString(storeId)));
+        }
+        ManagedChannel channel = RpcChannel.to(address).build();
+        try {
+            rpc.accept(
+                    FlareRegionGrpc.newBlockingStub(channel)
+                            .withDeadlineAfter(CALL_SECONDS, TimeUnit.SECONDS));
+        } catch (StatusRuntimeException e) {
+            throw new ChangeRefusedException(
+                    "store %s at %s %s"
+                            .formatted(
+                                    Long.toUnsignedString(storeId),
+                                    address,
+                                    isAnswer(e.getStatus())
+                                            ? "refuses: " + e.getStatus().getDescription()
+                                            : GrpcPdClient.happened(e.getStatus())),
+                    e);
+        } finally {
+            channel.shutdownNow();
+        }
+    }
+
+    private static boolean isAnswer(Status status) {
+        return status.getCode() == Status.Code.INVALID_ARGUMENT
+                || status.getCode() == Status.Code.FAILED_PRECONDITION;
+    }
+}
