@@ -25,10 +25,8 @@
     <module>rdb-server</module>
     <module>rdb-client</module>
     <module>rdb-embedded</module>
-    <module>rdb-bench</module>
+    <module>tools/bench</module>
     <module>rdb-cli</module>
-    <module>rdb-peers</module>
-    <module>rdb-peers-rheakv</module>
     <module>rdb-it</module>
   </modules>
 
@@ -208,6 +206,18 @@
         <groupId>org.hdrhistogram</groupId>
         <artifactId>HdrHistogram</artifactId>
         <version>2.2.2</version>
+      </dependency>
+      <dependency>
+        <groupId>org.knowm.xchart</groupId>
+        <artifactId>xchart</artifactId>
+        <version>3.8.8</version>
+        <exclusions>
+          <!-- Needed only for SVG, PDF and GIF output. We write PNG. -->
+          <exclusion>
+            <groupId>*</groupId>
+            <artifactId>*</artifactId>
+          </exclusion>
+        </exclusions>
       </dependency>
       <dependency>
         <groupId>org.openjdk.jmh</groupId>
@@ -501,6 +511,15 @@
   </build>
 
   <profiles>
+    <profile>
+      <!-- The comparison with other systems (scripts/bench-compare.sh). It is not in the default
+           build because it downloads those systems and their clients. -->
+      <id>compare</id>
+      <modules>
+        <module>tools/compare</module>
+        <module>tools/compare-rheakv</module>
+      </modules>
+    </profile>
     <profile>
       <!-- google-java-format runs inside Maven's own JVM and needs 25 there; .ci/run sets it. -->
       <id>format</id>

@@ -8,7 +8,7 @@
   </parent>
 
   <artifactId>rdb-pd</artifactId>
-  <description>Placement Driver: timestamps, stores and regions.</description>
+  <description>The placement driver (PD): timestamp oracle, store registry and region routing table.</description>
 
   <dependencies>
     <dependency>
@@ -50,8 +50,8 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-surefire-plugin</artifactId>
-        <!-- Lincheck rewrites all classes that are loaded: in a JVM that has run other tests it
-             takes minutes instead of seconds. -->
+        <!-- Lincheck instruments every loaded class, so it gets its own JVM. After other tests in
+             the same JVM it takes minutes instead of seconds. -->
         <configuration>
           <excludedGroups>lincheck</excludedGroups>
         </configuration>

@@ -8,9 +8,13 @@
   </parent>
 
   <artifactId>rdb-rpc</artifactId>
-  <description>What every FlareDB process that listens shares: addresses and the gRPC server.</description>
+  <description>Addresses, the gRPC server and channels, shared by the placement driver and the stores.</description>
 
   <dependencies>
+    <dependency>
+      <groupId>com.google.guava</groupId>
+      <artifactId>guava</artifactId>
+    </dependency>
     <dependency>
       <groupId>com.google.protobuf</groupId>
       <artifactId>protobuf-java</artifactId>

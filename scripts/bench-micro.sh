@@ -27,7 +27,7 @@ here=$PWD
 cd "$(dirname "$(readlink -f "$0")")/.."
 . scripts/java.sh
 find_java || exit 2
-(maven . -pl rdb-bench -am package -DskipTests)
+(maven . -pl tools/bench -am package -DskipTests)
 root=$PWD
 cd "$here"
 
@@ -50,7 +50,7 @@ trap 'exit 143' TERM HUP
 set -m # in a group of its own
 "$java_home/bin/java" --enable-native-access=ALL-UNNAMED \
     --sun-misc-unsafe-memory-access=allow -Djava.io.tmpdir="$data" \
-    -cp "$root/rdb-bench/target/test-classes:$root/rdb-bench/target/classes:$(cat "$root/rdb-bench/target/classpath")" \
+    -cp "$root/tools/bench/target/test-classes:$root/tools/bench/target/classes:$(cat "$root/tools/bench/target/classpath")" \
     org.openjdk.jmh.Main "$@" &
 jmh=$!
 set +m

@@ -88,10 +88,10 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 . scripts/java.sh
 find_java || exit 2
 if [ -n "$build" ]; then
-    (maven . -pl rdb-bench,rdb-cli -am package -DskipTests)
+    (maven . -pl tools/bench,rdb-cli -am package -DskipTests)
 fi
-[ -f rdb-bench/target/classpath ] || fail "rdb-bench is not built"
-classpath=rdb-bench/target/classes:$(cat rdb-bench/target/classpath)
+[ -f tools/bench/target/classpath ] || fail "rdb-bench is not built"
+classpath=tools/bench/target/classes:$(cat tools/bench/target/classpath)
 mkdir -p "$out"
 
 dev='' load='' data=''

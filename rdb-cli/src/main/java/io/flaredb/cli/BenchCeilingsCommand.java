@@ -4,13 +4,13 @@ import io.flaredb.bench.DataSet;
 import io.flaredb.bench.FlareDbTarget;
 import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
-import io.flaredb.bench.LoadRunner;
-import io.flaredb.bench.Progress;
+import io.flaredb.bench.ProgressListener;
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
-import io.flaredb.bench.ceiling.Ceiling;
-import io.flaredb.bench.ceiling.Ceilings;
-import io.flaredb.bench.ceiling.Ceilings.Measured;
+import io.flaredb.bench.baseline.Baseline;
+import io.flaredb.bench.baseline.BaselineRunner;
+import io.flaredb.bench.baseline.BaselineRunner.Measured;
+import io.flaredb.bench.load.LoadRunner;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import java.io.IOException;
@@ -108,25 +108,25 @@ final class BenchCeilingsCommand extends ClientCommand {
             FlareDb db, DataSet set, WarmUp warmUp, List<Measured> ceilings, List<LoadResult> ours)
             throws IOException, InterruptedException {
         Terminal terminal = options.terminal();
-        Ceilings.measure(
+        BaselineRunner.measure(
                 dir,
                 set,
                 load.inFlight(),
                 warmUp,
                 load.duration(),
-                new Ceilings.Listener() {
+                new BaselineRunner.Listener() {
                     @Override
-                    public Progress progress(Ceiling ceiling) {
+                    public ProgressListener progress(Baseline ceiling) {
                         return load.progress(terminal, on(ceiling));
                     }
 
                     @Override
                     public void measured(Measured each) {
-                        BenchProgress.remark(terminal.err(), on(each.ceiling()), each.result());
+                        BenchProgress.remark(terminal.err(), on(each.baseline()), each.result());
                         ceilings.add(each);
                     }
 
-                    private static String on(Ceiling ceiling) {
+                    private static String on(Baseline ceiling) {
                         return ceiling.title() + ": ";
                     }
                 });
@@ -134,11 +134,11 @@ final class BenchCeilingsCommand extends ClientCommand {
             return;
         }
         Set<Workload> workloads = EnumSet.noneOf(Workload.class);
-        for (Ceiling ceiling : Ceiling.values()) {
+        for (Baseline ceiling : Baseline.values()) {
             workloads.addAll(ceiling.bounds());
         }
         LoadRunner runner = new LoadRunner(new FlareDbTarget(db), set);
-        Progress progress = load.progress(terminal, "");
+        ProgressListener progress = load.progress(terminal, "");
         for (Workload workload : workloads) {
             for (int inFlight : load.inFlight()) {
                 LoadOptions each = new LoadOptions(workload, inFlight, 0, warmUp, load.duration());

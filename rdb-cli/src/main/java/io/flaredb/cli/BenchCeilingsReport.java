@@ -3,7 +3,7 @@ package io.flaredb.cli;
 import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import io.flaredb.bench.LoadResult;
-import io.flaredb.bench.ceiling.Ceilings.Measured;
+import io.flaredb.bench.baseline.BaselineRunner.Measured;
 import java.util.List;
 import java.util.Locale;
 import java.util.OptionalDouble;
@@ -28,7 +28,7 @@ record BenchCeilingsReport(List<Measured> ceilings, List<LoadResult> ours) {
             List<String> shares = under(each).stream().map(our -> share(our, result)).toList();
             table.add(
                     List.of(
-                            each.ceiling().title(),
+                            each.baseline().title(),
                             Integer.toString(result.options().inFlight()),
                             BenchTable.whole(result.perSecond()),
                             BenchTable.millis(result.latencies().p50()),
@@ -53,7 +53,7 @@ record BenchCeilingsReport(List<Measured> ceilings, List<LoadResult> ours) {
         for (Measured each : ceilings) {
             LoadResult result = each.result();
             JsonObject json = new JsonObject();
-            json.addProperty("ceiling", each.ceiling().name().toLowerCase(Locale.ROOT));
+            json.addProperty("ceiling", each.baseline().name().toLowerCase(Locale.ROOT));
             json.addProperty("in_flight", result.options().inFlight());
             json.addProperty("per_second", result.perSecond());
             json.addProperty("p50_us", result.latencies().p50().toNanos() / 1e3);
@@ -86,7 +86,7 @@ record BenchCeilingsReport(List<Measured> ceilings, List<LoadResult> ours) {
     private List<LoadResult> under(Measured ceiling) {
         return ours.stream()
                 .filter(each ->
-                        ceiling.ceiling().bounds().contains(each.options().workload())
+                        ceiling.baseline().bounds().contains(each.options().workload())
                                 && each.options().inFlight()
                                         == ceiling.result().options().inFlight())
                 .toList();

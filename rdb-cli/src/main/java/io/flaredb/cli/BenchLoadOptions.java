@@ -1,6 +1,6 @@
 package io.flaredb.cli;
 
-import io.flaredb.bench.Progress;
+import io.flaredb.bench.ProgressListener;
 import io.flaredb.bench.WarmUp;
 import java.io.Console;
 import java.time.Duration;
@@ -122,9 +122,11 @@ final class BenchLoadOptions {
      * @param on what they run on, see {@link BenchProgress#remark}
      */
     @SuppressWarnings("SystemConsoleNull") // it still is null, say for a daemon or in a pipe
-    Progress progress(Terminal terminal, String on) {
+    ProgressListener progress(Terminal terminal, String on) {
         Console console = System.console();
         boolean interactive = console != null && console.isTerminal();
-        return progress || interactive ? new BenchProgress(terminal.err(), on) : Progress.NONE;
+        return progress || interactive
+                ? new BenchProgress(terminal.err(), on)
+                : ProgressListener.NONE;
     }
 }

@@ -2,7 +2,7 @@ package io.flaredb.cli;
 
 import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
-import io.flaredb.bench.Progress;
+import io.flaredb.bench.ProgressListener;
 import io.flaredb.bench.Workload;
 import java.io.PrintStream;
 import java.time.Duration;
@@ -11,7 +11,7 @@ import java.util.Locale;
 import java.util.concurrent.TimeUnit;
 
 /** Tells people how a load goes on, with a line every two seconds. Of one thread. */
-final class BenchProgress implements Progress {
+final class BenchProgress implements ProgressListener {
     private static final long BETWEEN_NANOS = TimeUnit.SECONDS.toNanos(2);
 
     private final PrintStream err;

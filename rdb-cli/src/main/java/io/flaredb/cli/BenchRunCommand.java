@@ -4,11 +4,11 @@ import io.flaredb.bench.DataSet;
 import io.flaredb.bench.FlareDbTarget;
 import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
-import io.flaredb.bench.LoadRunner;
-import io.flaredb.bench.Progress;
+import io.flaredb.bench.ProgressListener;
 import io.flaredb.bench.Target;
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
+import io.flaredb.bench.load.LoadRunner;
 import io.flaredb.bench.report.JsonReport;
 import io.flaredb.bench.report.Machine;
 import io.flaredb.bench.report.PlotReport;
@@ -184,7 +184,7 @@ final class BenchRunCommand extends ClientCommand {
     private void runAll(LoadRunner runner, WarmUp warmUp, List<LoadResult> results)
             throws InterruptedException {
         Terminal terminal = options.terminal();
-        Progress progress = load.progress(terminal, "");
+        ProgressListener progress = load.progress(terminal, "");
         int perSecond = rate == null ? 0 : rate;
         for (int i = 0; i < runs; i++) {
             for (Workload workload : workloads) {

@@ -1,6 +1,6 @@
 package io.flaredb.cli;
 
-import io.flaredb.rpc.BusyPoll;
+import io.flaredb.rpc.poll.BusyPoll;
 import java.util.List;
 import java.util.Locale;
 import java.util.concurrent.Callable;

@@ -8,8 +8,8 @@ import io.flaredb.bench.LoadOptions;
 import io.flaredb.bench.LoadResult;
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
-import io.flaredb.bench.ceiling.Ceiling;
-import io.flaredb.bench.ceiling.Ceilings.Measured;
+import io.flaredb.bench.baseline.Baseline;
+import io.flaredb.bench.baseline.BaselineRunner.Measured;
 import java.time.Duration;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -54,7 +54,7 @@ class BenchCeilingsReportTest {
 
     private static BenchCeilingsReport report(LoadResult ceiling, LoadResult ours) {
         return new BenchCeilingsReport(
-                List.of(new Measured(Ceiling.UNARY_ECHO, ceiling)), List.of(ours));
+                List.of(new Measured(Baseline.UNARY_ECHO, ceiling)), List.of(ours));
     }
 
     private static LoadResult result(long operations, long failures, @Nullable String failure) {

@@ -77,9 +77,9 @@ status -o xml                          | '--output': 'xml' is not one of text, j
 status --encoding latin1               | '--encoding': 'latin1' is not one of utf8, hex, base64
 status --pd somewhere                  | --pd: address "somewhere" is not host:port, for example 127.0.0.1:2379
 status --pd my_pd:2379                 | --pd: address "my_pd:2379": "my_pd" is neither an IP address nor a name of letters
-status --pd 127.0.0.1:99999            | address "127.0.0.1:99999": port is out of range, allowed are 1 to 65535
-status --pd 127.0.0.1:0                | address "127.0.0.1:0": port is out of range, allowed are 1 to 65535
-server --data-dir d --pd 127.0.0.1:0   | address "127.0.0.1:0": port is out of range, allowed are 1 to 65535
+status --pd 127.0.0.1:99999            | address "127.0.0.1:99999": port must be between 1 and 65535
+status --pd 127.0.0.1:0                | address "127.0.0.1:0": port must be between 1 and 65535
+server --data-dir d --pd 127.0.0.1:0   | address "127.0.0.1:0": port must be between 1 and 65535
 server --data-dir d --addr here        | '--addr': address "here" is not host:port
 server --data-dir=/dev/null --addr 0.0.0.0:20160 | '--addr': '0.0.0.0:20160' is not an address at which clients
 server --data-dir=/dev/null --addr [::]:0 | '--addr': '[::]:0' is not an address at which clients and other servers find

@@ -95,7 +95,7 @@ class ArchitectureTest {
                 .that()
                 .resideOutsideOfPackages(
                         "io.flaredb.storage..",
-                        "io.flaredb.bench.ceiling..") // measures it with nothing around it
+                        "io.flaredb.bench.baseline..") // measures it with nothing around it
                 .should()
                 .dependOnClassesThat()
                 .resideInAPackage("org.rocksdb..")

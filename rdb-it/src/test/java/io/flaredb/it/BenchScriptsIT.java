@@ -14,6 +14,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -71,24 +72,25 @@ class BenchScriptsIT {
     }
 
     @Test
+    @Tag("full")
     void comparesFlareDb() throws Exception {
-        if (!Files.exists(ROOT.resolve("rdb-peers/target/rdb-peers.jar"))) {
-            Needs.missing("rdb-peers, which the build of all modules has made by now");
+        if (!Files.exists(ROOT.resolve("tools/compare/target/rdb-compare.jar"))) {
+            Needs.missing("tools/compare; build it with -Pcompare");
         }
         Path report = folder.resolve("report");
 
-        Finished peers =
+        Finished compare =
                 run(
-                        "scripts/bench-peers.sh",
+                        "scripts/bench-compare.sh",
                         "--no-build",
                         "--quick",
-                        "--peers=flaredb",
+                        "--systems=flaredb",
                         "--regions=4",
                         "--workloads=put,cas",
                         "--report=" + report,
                         "--data=" + ROOT.resolve("rdb-it/target")); // on a disk, as it wants it
 
-        assertThat(peers.exitCode()).as(peers.toString()).isZero();
+        assertThat(compare.exitCode()).as(compare.toString()).isZero();
         JsonObject json =
                 JsonParser.parseString(Files.readString(report.resolve("report.json")))
                         .getAsJsonObject();

@@ -125,7 +125,7 @@ class SourceTreeTest {
                         "scripts/failover.sh",
                         "scripts/torture.sh",
                         "scripts/bench-micro.sh",
-                        "scripts/bench-peers.sh",
+                        "scripts/bench-compare.sh",
                         "scripts/ycsb.sh")) {
             assertThat(ROOT.resolve(script)).isExecutable();
         }
@@ -154,9 +154,10 @@ class SourceTreeTest {
     }
 
     private static List<Path> javaSources() {
-        try (Stream<Path> modules = Files.list(ROOT)) {
+        try (Stream<Path> modules = Files.list(ROOT);
+                Stream<Path> tools = Files.list(ROOT.resolve("tools"))) {
             List<Path> sources =
-                    modules.filter(each -> each.getFileName().toString().startsWith("rdb-"))
+                    Stream.concat(modules, tools)
                             .map(each -> each.resolve("src"))
                             .filter(Files::isDirectory)
                             .flatMap(SourceTreeTest::javaFiles)

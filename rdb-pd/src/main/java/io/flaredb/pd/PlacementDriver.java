@@ -2,7 +2,7 @@ package io.flaredb.pd;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.pd.DurableState.Change;
+import io.flaredb.pd.MetadataStore.Change;
 import io.flaredb.pd.tso.TimestampOracle;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.BootstrapRequest;
@@ -45,7 +45,7 @@ public final class PlacementDriver implements AutoCloseable {
     /** Most regions one look-up returns. */
     public static final int MAX_SCAN_REGIONS = 10_000;
 
-    /** Little: what is in the data folder is kept as {@link PlacementState} as well. */
+    /** Little: what is in the data folder is kept as {@link ClusterState} as well. */
     static final StorageOptions STORAGE = new StorageOptions(8 << 20, 0, 4 << 20);
 
     /** How far the durable bound runs ahead of the timestamps given out. */
@@ -66,11 +66,11 @@ public final class PlacementDriver implements AutoCloseable {
     private final PlacementDriverOptions options;
     private final StorageEngine engine;
     private final long clusterId;
-    private final DurableState state;
-    private final Liveness liveness;
-    private final Liveness waiting; // for the first regions
-    private final LeaderNews news;
-    private final FirstRegions firstRegions;
+    private final MetadataStore state;
+    private final HeartbeatTracker liveness;
+    private final HeartbeatTracker waiting; // for the first regions
+    private final RegionStatsCache news;
+    private final ClusterBootstrap firstRegions;
     private final StoreReplacement replacement;
     private final TimestampOracle oracle;
 
@@ -78,16 +78,16 @@ public final class PlacementDriver implements AutoCloseable {
             PlacementDriverOptions options,
             StorageEngine engine,
             long clusterId,
-            DurableState state,
+            MetadataStore state,
             TimestampOracle oracle) {
         this.options = options;
         this.engine = engine;
         this.clusterId = clusterId;
         this.state = state;
-        this.liveness = new Liveness(options.nanoClock(), UP_FOR);
-        this.waiting = new Liveness(options.nanoClock(), WAITS);
-        this.news = new LeaderNews(options.nanoClock(), UP_FOR);
-        this.firstRegions = new FirstRegions(waiting::isUp);
+        this.liveness = new HeartbeatTracker(options.nanoClock(), UP_FOR);
+        this.waiting = new HeartbeatTracker(options.nanoClock(), WAITS);
+        this.news = new RegionStatsCache(options.nanoClock(), UP_FOR);
+        this.firstRegions = new ClusterBootstrap(waiting::isUp);
         this.replacement = new StoreReplacement(liveness::isUp);
         this.oracle = oracle;
     }
@@ -107,7 +107,7 @@ public final class PlacementDriver implements AutoCloseable {
         StorageEngine engine = StorageEngine.open(dataDir, STORAGE, Role.PLACEMENT_DRIVER);
         try {
             StoreIdentity identity = engine.identity().orElseGet(() -> createCluster(engine));
-            DurableState state = new DurableState(engine, onFatal);
+            MetadataStore state = new MetadataStore(engine, onFatal);
             TimestampOracle oracle = TimestampOracle.start(state, options.wallClock(), TSO_AHEAD);
             return new PlacementDriver(options, engine, identity.clusterId(), state, oracle);
         } catch (RuntimeException | Error e) {
@@ -175,13 +175,13 @@ public final class PlacementDriver implements AutoCloseable {
      */
     public BootstrapResponse bootstrap(BootstrapRequest request) {
         requireCluster(request.getClusterId());
-        FirstLayout layout = FirstRegions.layoutOf(request);
+        BootstrapSpec layout = ClusterBootstrap.layoutOf(request);
         long storeId = request.getStoreId();
         requireStore(state.current(), storeId);
         liveness.heardOf(storeId);
         waiting.heardOf(storeId);
         BootstrapResponse.Builder response = BootstrapResponse.newBuilder();
-        PlacementState after =
+        ClusterState after =
                 state.change(current -> {
                     Change change = firstRegions.decide(current, storeId, layout);
                     response.setMissingStores(
@@ -195,11 +195,10 @@ public final class PlacementDriver implements AutoCloseable {
 
     /** An id for a new peer: never 0, never given before, nor again after a restart. */
     public long allocatePeerId() {
-        PlacementState after =
+        ClusterState after =
                 state.change(current -> {
-                    PlacementState next = current.withPeerIdGiven();
-                    return new Change(
-                            next, List.of(PlacementRecords.nextPeerId(next.nextPeerId())));
+                    ClusterState next = current.withPeerIdGiven();
+                    return new Change(next, List.of(MetadataCodec.nextPeerId(next.nextPeerId())));
                 });
         return after.nextPeerId() - 1;
     }
@@ -216,13 +215,13 @@ public final class PlacementDriver implements AutoCloseable {
      */
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
         hear(request);
-        PlacementState after =
+        ClusterState after =
                 state.change(current -> {
                     StoreRecord heard =
                             requireInPlace(current, request.getStoreId())
                                     .heard(request.getStats(), options.wallClock().millis());
                     return new Change(
-                            current.withStore(heard), List.of(PlacementRecords.store(heard)));
+                            current.withStore(heard), List.of(MetadataCodec.store(heard)));
                 });
         StoreStats stats = requireStore(after, request.getStoreId()).stats();
         return StoreHeartbeatResponse.newBuilder().setLogPosition(stats.getLogPosition()).build();
@@ -248,8 +247,8 @@ public final class PlacementDriver implements AutoCloseable {
      */
     public RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
         requireCluster(request.getClusterId());
-        RegionReport report = new RegionReport(request);
-        PlacementState after = state.change(report::decide);
+        RegionHeartbeatHandler report = new RegionHeartbeatHandler(request);
+        ClusterState after = state.change(report::decide);
         RegionRoute route = after.known(request.getRegion());
         if (route == null) {
             throw new AssertionError("reported and not there");
@@ -277,7 +276,7 @@ public final class PlacementDriver implements AutoCloseable {
 
     /** The region that holds a key and its peers' stores; empty: there is none yet. */
     public Optional<RegionRoute> route(Bytes key) {
-        PlacementState current = state.current();
+        ClusterState current = state.current();
         return Optional.ofNullable(current.regionOf(key)).map(found -> full(current, found));
     }
 
@@ -292,7 +291,7 @@ public final class PlacementDriver implements AutoCloseable {
                     "limit is %s: allowed are 1 to %d"
                             .formatted(Integer.toUnsignedString(limit), MAX_SCAN_REGIONS));
         }
-        PlacementState current = state.current();
+        ClusterState current = state.current();
         return current.regionsIn(range).limit(limit).map(found -> full(current, found)).toList();
     }
 
@@ -313,7 +312,7 @@ public final class PlacementDriver implements AutoCloseable {
             StoreRemoval.requireUnused(
                     current, storeId, liveness::isSilent, liveness::isUp, news::isLed);
             return new Change(
-                    current.withoutStore(storeId), List.of(PlacementRecords.removedStore(storeId)));
+                    current.withoutStore(storeId), List.of(MetadataCodec.removedStore(storeId)));
         });
     }
 
@@ -360,7 +359,7 @@ public final class PlacementDriver implements AutoCloseable {
         return identity;
     }
 
-    private static StoreRecord requireStore(PlacementState state, long id) {
+    private static StoreRecord requireStore(ClusterState state, long id) {
         StoreRecord store = state.stores().get(id);
         if (store == null) {
             throw new PlacementDriverException.NotFound(
@@ -369,7 +368,7 @@ public final class PlacementDriver implements AutoCloseable {
         return store;
     }
 
-    private static StoreRecord requireInPlace(PlacementState state, long id) {
+    private static StoreRecord requireInPlace(ClusterState state, long id) {
         if (state.wasRemoved(id)) {
             throw new PlacementDriverException.AddressTaken(
                     "store %s was removed: its data folder can be used no more"
@@ -431,7 +430,7 @@ public final class PlacementDriver implements AutoCloseable {
     }
 
     /** As clients are told of it. */
-    private RegionRoute full(PlacementState state, RegionRoute route) {
+    private RegionRoute full(ClusterState state, RegionRoute route) {
         RegionRoute.Builder full = route.toBuilder();
         news.addTo(full);
         for (Peer peer : route.getRegion().getPeersList()) {

@@ -1,7 +1,7 @@
 package io.flaredb.pd;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.pd.DurableState.Change;
+import io.flaredb.pd.MetadataStore.Change;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRoute;
@@ -76,7 +76,7 @@ record StoreRegistration(
      * @param isSilent whether a store was not heard of for {@code silence}
      */
     Change decide(
-            PlacementState state,
+            ClusterState state,
             long ourClusterId,
             long nowMillis,
             LongPredicate isSilent,
@@ -91,7 +91,7 @@ record StoreRegistration(
         if (owner != null && known == null) {
             checkReplaceable(owner, state);
         }
-        PlacementState next = state;
+        ClusterState next = state;
         List<KeyValue> records = new ArrayList<>();
         StoreRecord before =
                 known == null
@@ -109,18 +109,18 @@ record StoreRegistration(
                     owner.displaced(
                             takesPlace(known, owner, state) ? store.id() : owner.replacedBy());
             next = next.withStore(displaced);
-            records.add(PlacementRecords.store(displaced));
+            records.add(MetadataCodec.store(displaced));
         }
         next = next.withStore(store);
-        records.add(PlacementRecords.store(store));
+        records.add(MetadataCodec.store(store));
         if (known == null) {
-            records.add(PlacementRecords.nextStoreId(next.nextStoreId()));
+            records.add(MetadataCodec.nextStoreId(next.nextStoreId()));
         }
         if (hasLost) { // the terms that its regions had reached may be gone too
             for (Region region : state.regionsOn(store.id()).toList()) {
                 RegionRoute anyLeader = RegionRoute.newBuilder().setRegion(region).build();
                 next = next.withRegion(anyLeader);
-                records.add(PlacementRecords.region(anyLeader));
+                records.add(MetadataCodec.region(anyLeader));
             }
         }
         return new Change(next, records);
@@ -128,7 +128,7 @@ record StoreRegistration(
 
     /** Whether the store is new, or comes back to the one that was given its peers. */
     private static boolean takesPlace(
-            @Nullable StoreRecord known, StoreRecord owner, PlacementState state) {
+            @Nullable StoreRecord known, StoreRecord owner, ClusterState state) {
         return known == null || owner.equals(StoreReplacement.replacing(state, known.id()));
     }
 
@@ -183,13 +183,13 @@ record StoreRegistration(
         return true;
     }
 
-    private @Nullable StoreRecord otherOwner(PlacementState state) {
+    private @Nullable StoreRecord otherOwner(ClusterState state) {
         StoreRecord owner = address.isEmpty() ? null : state.storeAt(address);
         return owner == null || owner.uuid().equals(uuid) ? null : owner;
     }
 
     /** A region without a majority has no leader, which alone could give the new store anything. */
-    private void checkReplaceable(StoreRecord owner, PlacementState state) {
+    private void checkReplaceable(StoreRecord owner, ClusterState state) {
         state.regionsIn(KeyRange.ALL)
                 .map(RegionRoute::getRegion)
                 .filter(region -> needs(region, owner, state))
@@ -208,7 +208,7 @@ record StoreRegistration(
                 });
     }
 
-    private static boolean needs(Region region, StoreRecord owner, PlacementState state) {
+    private static boolean needs(Region region, StoreRecord owner, ClusterState state) {
         List<Long> stores = region.getPeersList().stream().map(Peer::getStoreId).toList();
         long others =
                 stores.stream()

@@ -15,7 +15,7 @@ final class StoreRemoval {
      * @throws PlacementDriverException.StoreInUse saying what is to be done first
      */
     static void requireUnused(
-            PlacementState state,
+            ClusterState state,
             long storeId,
             LongPredicate isSilent,
             LongPredicate isUp,

@@ -28,7 +28,7 @@ record StoreReplacement(LongPredicate isUp) {
      */
     record Advice(Peer remove, @Nullable Long addOn) {}
 
-    Optional<Advice> advise(PlacementState state, RegionRoute route) {
+    Optional<Advice> advise(ClusterState state, RegionRoute route) {
         Region region = route.getRegion();
         return region.getPeersList().stream()
                 .filter(peer -> !peer.equals(route.getLeader()) && !isUp.test(peer.getStoreId()))
@@ -36,7 +36,7 @@ record StoreReplacement(LongPredicate isUp) {
                 .findFirst();
     }
 
-    private Optional<Advice> advise(PlacementState state, Region region, Peer peer) {
+    private Optional<Advice> advise(ClusterState state, Region region, Peer peer) {
         StoreRecord by = replacing(state, peer.getStoreId());
         if (by == null || !isUp.test(by.id())) {
             return Optional.empty();
@@ -46,7 +46,7 @@ record StoreReplacement(LongPredicate isUp) {
     }
 
     /** The last in the row: the store that took the place may have been replaced in turn. */
-    static @Nullable StoreRecord replacing(PlacementState state, long storeId) {
+    static @Nullable StoreRecord replacing(ClusterState state, long storeId) {
         StoreRecord found = null;
         StoreRecord store = state.stores().get(storeId);
         while (store != null && store.replacedBy() != 0) { // ends: who registers is not replaced

@@ -8,7 +8,7 @@ import io.flaredb.proto.raft.RegionHeader;
 import io.flaredb.proto.raft.RegionTrailer;
 import io.flaredb.proto.raft.TableKind;
 import io.flaredb.raft.transport.RegionSender;
-import io.flaredb.rpc.Seldom;
+import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.storage.CorruptionException;
 import io.flaredb.storage.CrashPoint;
 import io.flaredb.storage.RegionId;
@@ -60,7 +60,7 @@ final class RegionSending implements RegionSender, AutoCloseable {
     private final Duration stallLimit;
     private final Throttle throttle;
     private final AtomicLong exports = new AtomicLong();
-    private final Seldom failures = new Seldom();
+    private final LogRateLimiter failures = new LogRateLimiter();
     private final ThreadPoolExecutor threads;
     private volatile boolean closing;
 

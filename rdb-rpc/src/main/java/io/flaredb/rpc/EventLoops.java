@@ -1,5 +1,6 @@
 package io.flaredb.rpc;
 
+import io.flaredb.rpc.poll.BusyPollSelectStrategy;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
@@ -18,7 +19,9 @@ public final class EventLoops implements AutoCloseable {
 
     private final EventLoopGroup group =
             new MultiThreadIoEventLoopGroup(
-                    LOOPS, new DefaultThreadFactory("rpc", true), PollingSelect.handlers());
+                    LOOPS,
+                    new DefaultThreadFactory("rpc", true),
+                    BusyPollSelectStrategy.handlers());
 
     EventLoopGroup group() {
         return group;

@@ -6,119 +6,123 @@ import java.net.URI;
 import java.net.URISyntaxException;
 
 /**
- * Where a process listens or is reached, written {@code host:port}; an IPv6 address is written in
- * brackets, {@code [::1]:2379}.
+ * A validated network address, written {@code host:port}. An IPv6 address is written in brackets:
+ * {@code [::1]:2379}.
  *
- * @param host a name or an IP address, without brackets
- * @param port 0 to 65,535; 0 means any free port and only makes sense for listening
+ * <p>Guava parses and formats the text. This type adds the checks that Guava omits: the port is
+ * required, and the host must be one that gRPC can connect to.
+ *
+ * @param host a host name or an IP address, without brackets
+ * @param port 0 to 65,535; 0 makes a server bind to any free port
  */
 public record HostAndPort(String host, int port) {
     private static final int MAX_PORT = 65_535;
 
-    private static final String HOSTS =
+    private static final String INVALID_HOST =
             "neither an IP address nor a name of letters, digits, hyphens and dots";
 
     /**
-     * Checks the parts.
+     * Validates the host and the port.
      *
-     * @throws IllegalArgumentException naming the part that is wrong and what is allowed
+     * @throws IllegalArgumentException if either is invalid
      */
     public HostAndPort {
-        if (!isHost(host)) {
-            throw new IllegalArgumentException("host \"" + host + "\" is " + HOSTS);
+        if (!isValidHost(host)) {
+            throw new IllegalArgumentException("host \"" + host + "\" is " + INVALID_HOST);
         }
         if (port < 0 || port > MAX_PORT) {
             throw new IllegalArgumentException(
-                    "port " + port + " is out of range: allowed are 0 to " + MAX_PORT);
+                    "port is " + port + "; it must be between 0 and " + MAX_PORT);
         }
     }
 
     /**
-     * Reads {@code host:port}.
+     * Parses an address to listen on. Port 0 is accepted.
      *
-     * @throws IllegalArgumentException if the text is anything else; the message names it
+     * @throws IllegalArgumentException if the text is not a valid {@code host:port}
      */
     public static HostAndPort parse(String text) {
         return parse(text, 0);
     }
 
-    /** As {@link #parse(String)}, where something is reached: port 0 is refused too. */
+    /**
+     * Parses an address to connect to.
+     *
+     * @throws IllegalArgumentException if the text is not a valid {@code host:port}, or the port is
+     *     0
+     */
     public static HostAndPort parseReachable(String text) {
         return parse(text, 1);
     }
 
     private static HostAndPort parse(String text, int minPort) {
-        int colon = text.lastIndexOf(':');
-        if (colon < 0) {
+        com.google.common.net.HostAndPort parsed;
+        try {
+            parsed = com.google.common.net.HostAndPort.fromString(text);
+        } catch (IllegalArgumentException e) {
+            // Guava throws the same exception for bad syntax and for a port that is too large.
+            throw text.matches("([^\\[:]+|\\[.*:.*]):\\d+")
+                    ? invalidPort(text, minPort)
+                    : malformed(text);
+        }
+        String host = parsed.getHost();
+        if (!parsed.hasPort() || host.isEmpty()) {
             throw malformed(text);
         }
-        String host = text.substring(0, colon);
-        if (host.startsWith("[") && host.endsWith("]")) {
-            host = host.substring(1, host.length() - 1);
-            if (host.indexOf(':') < 0) {
-                throw malformed(text);
-            }
-        } else if (host.indexOf(':') >= 0) {
-            throw malformed(text);
-        }
-        String port = text.substring(colon + 1);
-        if (host.isEmpty() || port.isEmpty() || !port.chars().allMatch(HostAndPort::isDigit)) {
-            throw malformed(text);
-        }
-        if (!isHost(host)) {
+        if (!isValidHost(host)) {
             throw new IllegalArgumentException(
-                    "address \"" + text + "\": \"" + host + "\" is " + HOSTS);
+                    "address \"" + text + "\": \"" + host + "\" is " + INVALID_HOST);
         }
-        // Five digits are at most 99,999, so parseInt cannot overflow.
-        int number = port.length() > 5 ? Integer.MAX_VALUE : Integer.parseInt(port);
-        if (number < minPort || number > MAX_PORT) {
-            throw new IllegalArgumentException(
-                    "address \"%s\": port is out of range, allowed are %d to %d"
-                            .formatted(text, minPort, MAX_PORT));
+        if (parsed.getPort() < minPort) {
+            throw invalidPort(text, minPort);
         }
-        return new HostAndPort(host, number);
+        return new HostAndPort(host, parsed.getPort());
     }
 
-    /** The same host with another port. */
+    /** Returns an address with the same host and the given port. */
     public HostAndPort withPort(int newPort) {
         return new HostAndPort(host, newPort);
     }
 
-    /** Looks the host up; {@link InetSocketAddress#isUnresolved()} if there is none. */
+    /**
+     * Resolves the host, which may block. The result {@linkplain InetSocketAddress#isUnresolved()
+     * is unresolved} if the host is unknown.
+     */
     public InetSocketAddress resolve() {
         return new InetSocketAddress(host, port);
     }
 
-    /** Whether only this machine gets there; looks the host up. */
+    /** Returns whether the host resolves to a loopback address. May block on name resolution. */
     public boolean isLoopback() {
         InetAddress ip = resolve().getAddress();
         return ip != null && ip.isLoopbackAddress();
     }
 
-    /** {@code host:port}, as {@link #parse} reads it. */
+    /** Returns the address in the format that {@link #parse(String)} accepts. */
     @Override
     public String toString() {
-        return host.indexOf(':') < 0 ? host + ":" + port : "[" + host + "]:" + port;
+        return com.google.common.net.HostAndPort.fromParts(host, port).toString();
     }
 
     private static IllegalArgumentException malformed(String text) {
         return new IllegalArgumentException(
-                "address \""
-                        + text
-                        + "\" is not host:port, for example 127.0.0.1:2379 or [::1]:2379");
+                "address \"%s\" is not host:port, for example 127.0.0.1:2379 or [::1]:2379"
+                        .formatted(text));
     }
 
-    /** What gRPC can reach: it makes such a URI, which takes no underscores. */
-    private static boolean isHost(String host) {
+    private static IllegalArgumentException invalidPort(String text, int minPort) {
+        return new IllegalArgumentException(
+                "address \"%s\": port must be between %d and %d"
+                        .formatted(text, minPort, MAX_PORT));
+    }
+
+    /** gRPC builds a URI from the host, so the host must be valid in a URI (no underscores). */
+    private static boolean isValidHost(String host) {
         try {
-            String read = new URI(null, null, host, -1, null, null, null).getHost();
-            return (host.indexOf(':') < 0 ? host : "[" + host + "]").equals(read);
+            String parsed = new URI(null, null, host, -1, null, null, null).getHost();
+            return (host.indexOf(':') < 0 ? host : "[" + host + "]").equals(parsed);
         } catch (URISyntaxException e) {
             return false;
         }
-    }
-
-    private static boolean isDigit(int c) {
-        return c >= '0' && c <= '9';
     }
 }

@@ -68,9 +68,9 @@ public final class RpcServer implements AutoCloseable {
     private final Server server;
     private final HealthStatusManager health;
     private final List<String> healthNames;
-    private final OpenStreams openStreams;
-    private final OpenStreams ofServers =
-            new OpenStreams(Status.UNAVAILABLE.withDescription("the server is stopping"));
+    private final StreamRegistry openStreams;
+    private final StreamRegistry ofServers =
+            new StreamRegistry(Status.UNAVAILABLE.withDescription("the server is stopping"));
     private final MutableHandlerRegistry later;
     private final HostAndPort address;
     private final Duration grace;
@@ -81,7 +81,7 @@ public final class RpcServer implements AutoCloseable {
             Server server,
             HealthStatusManager health,
             List<String> healthNames,
-            OpenStreams openStreams,
+            StreamRegistry openStreams,
             MutableHandlerRegistry later,
             HostAndPort address,
             Duration grace,
@@ -152,7 +152,7 @@ public final class RpcServer implements AutoCloseable {
         HealthStatusManager health = new HealthStatusManager();
         List<String> healthNames = new ArrayList<>();
         healthNames.add(HealthStatusManager.SERVICE_NAME_ALL_SERVICES);
-        OpenStreams openStreams = new OpenStreams(Status.OK);
+        StreamRegistry openStreams = new StreamRegistry(Status.OK);
         MutableHandlerRegistry later = new MutableHandlerRegistry();
         NettyServerBuilder builder =
                 NettyServerBuilder.forAddress(socketAddress)
@@ -176,13 +176,15 @@ public final class RpcServer implements AutoCloseable {
                                         ProtoReflectionServiceV1.newInstance(), openStreams));
         List<ServiceDescriptor> limited = new ArrayList<>();
         for (BindableService service : services) {
-            ServerServiceDefinition definition = PartsLimit.on(service.bindService());
+            ServerServiceDefinition definition = MessageElementLimit.on(service.bindService());
             builder.addService(definition);
             limited.add(definition.getServiceDescriptor());
             healthNames.add(definition.getServiceDescriptor().getName());
         }
-        ArrivingRequests arriving = new ArrivingRequests(limited, maxArrivingBytes);
-        builder.addStreamTracerFactory(arriving).intercept(arriving).intercept(new EarlyHeaders());
+        InboundMemoryLimiter arriving = new InboundMemoryLimiter(limited, maxArrivingBytes);
+        builder.addStreamTracerFactory(arriving)
+                .intercept(arriving)
+                .intercept(new EagerHeadersInterceptor());
         healthNames.forEach(name -> health.setStatus(name, ServingStatus.NOT_SERVING));
         Server server = builder.build();
         try {
@@ -208,7 +210,8 @@ public final class RpcServer implements AutoCloseable {
      */
     public void add(BindableService service) {
         later.addService(
-                ServerInterceptors.intercept(PartsLimit.on(service.bindService()), ofServers));
+                ServerInterceptors.intercept(
+                        MessageElementLimit.on(service.bindService()), ofServers));
     }
 
     /** The health service says SERVING from now on: for the process ("") and each service. */

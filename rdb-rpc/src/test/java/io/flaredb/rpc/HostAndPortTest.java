@@ -11,12 +11,12 @@ class HostAndPortTest {
     @ParameterizedTest
     @ValueSource(
             strings = {"127.0.0.1:2379", "localhost:0", "my-host.example:65535", "[::1]:20160"})
-    void writesWhatItRead(String text) {
+    void roundTripsValidAddresses(String text) {
         assertThat(HostAndPort.parse(text)).hasToString(text);
     }
 
     @Test
-    void takesTheBracketsOff() {
+    void stripsBracketsFromIpv6Host() {
         assertThat(HostAndPort.parse("[::1]:20160")).isEqualTo(new HostAndPort("::1", 20160));
     }
 
@@ -35,7 +35,7 @@ class HostAndPortTest {
                 "http://host:1",
                 "host: 1"
             })
-    void refusesWhatIsNotHostAndPort(String text) {
+    void rejectsMalformedAddress(String text) {
         assertThatThrownBy(() -> HostAndPort.parse(text))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage(
@@ -58,21 +58,21 @@ class HostAndPortTest {
                 "1.2.3",
                 "h\u00f4te"
             })
-    void refusesAHostThatCannotBeReached(String host) {
-        String why =
+    void rejectsHostThatIsInvalidInUri(String host) {
+        String reason =
                 "\"%s\" is neither an IP address nor a name of letters, digits, hyphens and dots"
                         .formatted(host);
 
         assertThatThrownBy(() -> HostAndPort.parse(host + ":2379"))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessage("address \"" + host + ":2379\": " + why);
+                .hasMessage("address \"" + host + ":2379\": " + reason);
         assertThatThrownBy(() -> new HostAndPort(host, 2379))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessage("host " + why);
+                .hasMessage("host " + reason);
     }
 
     @Test
-    void takesOnlyIpV6AddressesWithColons() {
+    void acceptsColonsOnlyInIpv6Addresses() {
         assertThat(HostAndPort.parse("[fe80::1%eth0]:1").host()).isEqualTo("fe80::1%eth0");
         assertThatThrownBy(() -> HostAndPort.parse("[a:b]:1"))
                 .isInstanceOf(IllegalArgumentException.class)
@@ -83,18 +83,18 @@ class HostAndPortTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"host:65536", "host:99999", "host:123456789012"})
-    void refusesAPortOutOfRange(String text) {
+    void rejectsPortOutOfRange(String text) {
         assertThatThrownBy(() -> HostAndPort.parse(text))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessage("address \"%s\": port is out of range, allowed are 0 to 65535", text);
+                .hasMessage("address \"%s\": port must be between 0 and 65535", text);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"host:0", "host:65536"})
-    void refusesAPortThatNothingIsReachedAt(String text) {
+    void rejectsInvalidPortForRemoteAddress(String text) {
         assertThatThrownBy(() -> HostAndPort.parseReachable(text))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessage("address \"%s\": port is out of range, allowed are 1 to 65535", text);
+                .hasMessage("address \"%s\": port must be between 1 and 65535", text);
         assertThat(HostAndPort.parseReachable("host:1")).hasToString("host:1");
     }
 }

@@ -44,7 +44,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
             Status.UNAVAILABLE.withDescription("the placement driver is shutting down");
 
     private final PlacementDriver driver;
-    private final ChangeQueue changes = new ChangeQueue();
+    private final MetadataWriteExecutor changes = new MetadataWriteExecutor();
     private final Set<TsoStream> streams = ConcurrentHashMap.newKeySet();
     private volatile boolean finishing;
 
@@ -118,7 +118,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
         try {
             driver.hear(request); // at once: while the disk stalls no store is to seem silent
         } catch (RuntimeException e) {
-            answer.onError(Statuses.of(e));
+            answer.onError(PdStatusMapper.of(e));
             return;
         }
         change(answer, () -> driver.storeHeartbeat(request));
@@ -232,7 +232,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                 }
             });
         } catch (RuntimeException e) {
-            answer.onError(Statuses.of(e));
+            answer.onError(PdStatusMapper.of(e));
         }
     }
 
@@ -241,7 +241,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
         try {
             response = work.get();
         } catch (RuntimeException e) {
-            answer.onError(Statuses.of(e));
+            answer.onError(PdStatusMapper.of(e));
             return;
         }
         answer.onNext(response);

@@ -52,7 +52,7 @@ final class TsoStream implements StreamObserver<GetTsoRequest> {
             answers.onNext(allocate(clusterId, oracle, request));
         } catch (RuntimeException e) {
             finish();
-            answers.onError(Statuses.of(e));
+            answers.onError(PdStatusMapper.of(e));
             return;
         }
         if (answers.isReady()) {

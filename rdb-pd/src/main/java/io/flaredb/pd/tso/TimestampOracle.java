@@ -38,7 +38,7 @@ public final class TimestampOracle implements AutoCloseable {
 
     private static final long RETRY_NANOS = Duration.ofMillis(100).toNanos();
 
-    private final BoundStore store;
+    private final HighWaterMarkStore store;
     private final WallClock clock;
     private final long window; // in timestamps
     private final long lowWater; // raise the bound once fewer are left below it
@@ -59,7 +59,8 @@ public final class TimestampOracle implements AutoCloseable {
 
     private volatile boolean closed;
 
-    private TimestampOracle(BoundStore store, WallClock clock, Duration ahead, long firstFree) {
+    private TimestampOracle(
+            HighWaterMarkStore store, WallClock clock, Duration ahead, long firstFree) {
         this.store = store;
         this.clock = clock;
         this.window = TimestampLayout.firstOf(ahead.toMillis());
@@ -79,14 +80,14 @@ public final class TimestampOracle implements AutoCloseable {
      *     far ahead of the clock
      * @throws RuntimeException what {@code store} throws, if it cannot be read or written
      */
-    public static TimestampOracle start(BoundStore store, WallClock clock, Duration ahead) {
+    public static TimestampOracle start(HighWaterMarkStore store, WallClock clock, Duration ahead) {
         TimestampOracle oracle = load(store, clock, ahead);
         oracle.extender.start();
         return oracle;
     }
 
     /** Like {@link #start}, but nobody raises the bound any further. */
-    static TimestampOracle load(BoundStore store, WallClock clock, Duration ahead) {
+    static TimestampOracle load(HighWaterMarkStore store, WallClock clock, Duration ahead) {
         if (ahead.toMillis() < 10 || ahead.compareTo(Duration.ofHours(1)) > 0) {
             throw new IllegalArgumentException(
                     "tso.ahead is " + ahead + ": allowed are 10 ms to 1 hour");

@@ -20,7 +20,7 @@ class TimestampOracleLincheckTest {
     public static class Oracle {
         private final ManualClock clock = new ManualClock(FIRST_MILLIS);
         private final TimestampOracle oracle =
-                TimestampOracle.load(new FakeBoundStore(1), clock, Duration.ofHours(1));
+                TimestampOracle.load(new FakeHighWaterMarkStore(1), clock, Duration.ofHours(1));
 
         @Operation
         public long allocateOne() {

@@ -32,7 +32,7 @@ class TimestampOracleRaceTest {
     void noTimestampIsGivenOutTwiceNorBeforeItsBoundIsDurable() throws Exception {
         long seed = System.nanoTime();
         ManualClock clock = new ManualClock(NOW);
-        FakeBoundStore store = new FakeBoundStore(0);
+        FakeHighWaterMarkStore store = new FakeHighWaterMarkStore(0);
         List<Run> runs = new ArrayList<>();
         AtomicBoolean done = new AtomicBoolean();
         try (TimestampOracle oracle = TimestampOracle.start(store, clock, Duration.ofMillis(10));
@@ -62,7 +62,7 @@ class TimestampOracleRaceTest {
     }
 
     private static List<Run> allocateInOrder(
-            Random random, TimestampOracle oracle, FakeBoundStore store) {
+            Random random, TimestampOracle oracle, FakeHighWaterMarkStore store) {
         List<Run> runs = new ArrayList<>(RUNS_PER_THREAD);
         long end = 0;
         while (runs.size() < RUNS_PER_THREAD) {
@@ -85,7 +85,7 @@ class TimestampOracleRaceTest {
     }
 
     private static void disturb(
-            Random random, ManualClock clock, FakeBoundStore store, AtomicBoolean done) {
+            Random random, ManualClock clock, FakeHighWaterMarkStore store, AtomicBoolean done) {
         while (!done.get()) {
             switch (random.nextInt(5)) {
                 case 0 -> clock.set(NOW + random.nextInt(1_000_000) - 500_000);

@@ -20,7 +20,7 @@ class TimestampOracleTest {
     private static final Duration AHEAD = Duration.ofMillis(20);
 
     private final ManualClock clock = new ManualClock(NOW);
-    private final FakeBoundStore store = new FakeBoundStore(0);
+    private final FakeHighWaterMarkStore store = new FakeHighWaterMarkStore(0);
     private final List<TimestampOracle> started = new ArrayList<>();
 
     @AfterEach
@@ -172,7 +172,7 @@ class TimestampOracleTest {
 
     @Test
     void endsWithTheLastTimestampThereIsAndNeverWraps() {
-        FakeBoundStore nearTheEnd = new FakeBoundStore(-1L - 3L * MAX_COUNT);
+        FakeHighWaterMarkStore nearTheEnd = new FakeHighWaterMarkStore(-1L - 3L * MAX_COUNT);
         TimestampOracle oracle = TimestampOracle.start(nearTheEnd, clock, AHEAD);
         started.add(oracle);
         assertThat(oracle.allocate(MAX_COUNT)).isEqualTo(-1L - 3L * MAX_COUNT);

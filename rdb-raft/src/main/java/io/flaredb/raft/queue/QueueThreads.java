@@ -1,6 +1,6 @@
 package io.flaredb.raft.queue;
 
-import io.flaredb.rpc.BusyPoll;
+import io.flaredb.rpc.poll.BusyPoll;
 import java.util.List;
 import java.util.Queue;
 import java.util.Set;

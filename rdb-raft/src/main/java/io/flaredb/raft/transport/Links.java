@@ -4,9 +4,9 @@ import com.alipay.sofa.jraft.error.RemotingException;
 import io.flaredb.proto.raft.RaftGrpc;
 import io.flaredb.raft.StoreAddresses;
 import io.flaredb.rpc.HostAndPort;
-import io.flaredb.rpc.PollingSelect;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.poll.BusyPollSelectStrategy;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
@@ -42,7 +42,9 @@ public final class Links implements AutoCloseable {
 
     private final EventLoopGroup loops =
             new MultiThreadIoEventLoopGroup(
-                    LOOPS, new DefaultThreadFactory("raft-links", true), PollingSelect.handlers());
+                    LOOPS,
+                    new DefaultThreadFactory("raft-links", true),
+                    BusyPollSelectStrategy.handlers());
     private final StoreAddresses addresses;
     private final Executor callbacks;
     private final Map<Long, Link> links = new ConcurrentHashMap<>();

@@ -2,7 +2,7 @@ package io.flaredb.server.rpc;
 
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.raft.OutcomeUnknownException;
-import io.flaredb.rpc.Seldom;
+import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.server.log.NotCheckedException;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.ChangeFailedException;
@@ -30,7 +30,7 @@ import org.slf4j.LoggerFactory;
  */
 record Answer<R>(StreamObserver<R> out, Function<RegionError, R> refused) {
     private static final Logger log = LoggerFactory.getLogger(Answer.class);
-    private static final Seldom READ_FAILURES = new Seldom();
+    private static final LogRateLimiter READ_FAILURES = new LogRateLimiter();
 
     /** False: answers are made faster than they can be sent, and one more may be large. */
     boolean hasRoom() {

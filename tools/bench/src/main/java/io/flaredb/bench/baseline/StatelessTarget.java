@@ -1,0 +1,25 @@
+package io.flaredb.bench.baseline;
+
+import io.flaredb.bench.Target;
+import io.flaredb.bytes.Bytes;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+
+/** A target that a load need not fill before it begins. */
+abstract class StatelessTarget implements Target {
+    private final String name;
+
+    StatelessTarget(String name) {
+        this.name = name;
+    }
+
+    @Override
+    public final String name() {
+        return name;
+    }
+
+    @Override
+    public final CompletableFuture<?> putAll(Map<Bytes, Bytes> entries) {
+        return CompletableFuture.completedFuture(null);
+    }
+}

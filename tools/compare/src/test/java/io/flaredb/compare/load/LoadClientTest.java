@@ -1,0 +1,108 @@
+package io.flaredb.compare.load;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+
+import io.flaredb.bench.WarmUp;
+import io.flaredb.bench.Workload;
+import java.io.ByteArrayOutputStream;
+import java.io.PrintStream;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.DoubleStream;
+import org.junit.jupiter.api.Test;
+
+class LoadClientTest {
+    private static final LoadArguments QUICK =
+            new LoadArguments(
+                    List.of("127.0.0.1:1", "127.0.0.1:2"),
+                    List.of(
+                            new Scenario(Workload.GET, 1),
+                            new Scenario(Workload.PUT, 4),
+                            new Scenario(Workload.CAS, 4)),
+                    Duration.ofMillis(50),
+                    new WarmUp(Duration.ofMillis(20), Duration.ofMillis(30)),
+                    Duration.ofMillis(10),
+                    16,
+                    100,
+                    1);
+
+    @Test
+    void passesItsArgumentsThroughACommandLine() {
+        assertThat(LoadArguments.parse(QUICK.toArguments())).isEqualTo(QUICK);
+    }
+
+    @Test
+    void passesItsResultsThroughALine() {
+        ScenarioResult result =
+                new ScenarioResult("put:64", 12_345.5, 10.25, 99, 24, 0.03, 1, 2, "why");
+
+        assertThat(ScenarioResult.isResult(result.toLine())).isTrue();
+        assertThat(ScenarioResult.parse(result.toLine())).isEqualTo(result);
+        assertThat(ScenarioResult.isResult("INFO: connected")).isFalse();
+    }
+
+    @Test
+    void refusesALoadThatIsNone() {
+        assertThatIllegalArgumentException().isThrownBy(() -> Scenario.parse("put"));
+        assertThatIllegalArgumentException().isThrownBy(() -> Scenario.parse("put:0"));
+        assertThatIllegalArgumentException().isThrownBy(() -> Scenario.parse("sing:1"));
+    }
+
+    @Test
+    void warmsUpUntilLittleIsCompiled() throws InterruptedException {
+        assertThat(passes(10, 100, 0.4, 0.2, 0.06, 0.04)).containsExactly(8L, 8L, 8L, 8L);
+    }
+
+    @Test
+    void warmsUpForTheLeastTimeAlsoWhereNothingIsCompiled() throws InterruptedException {
+        assertThat(passes(20, 100, 0, 0, 0)).containsExactly(8L, 8L, 8L);
+    }
+
+    @Test
+    void warmsUpNoLongerThanItsLimit() throws InterruptedException {
+        assertThat(passes(0, 19, 0.4, 0.4, 0.4)).containsExactly(8L, 8L, 3L);
+        assertThat(passes(0, 0)).isEmpty();
+    }
+
+    /** The seconds of each, where the compilers take these shares one after the other. */
+    private static List<Long> passes(int leastSeconds, int mostSeconds, double... compiling)
+            throws InterruptedException {
+        List<Long> passes = new ArrayList<>();
+        Duration warmedUp =
+                LoadClient.warmUp(
+                        new WarmUp(
+                                Duration.ofSeconds(leastSeconds), Duration.ofSeconds(mostSeconds)),
+                        length -> passes.add(length.toSeconds()),
+                        DoubleStream.of(compiling).iterator()::nextDouble);
+        assertThat(warmedUp).hasSeconds(passes.stream().mapToLong(each -> each).sum());
+        return passes;
+    }
+
+    @Test
+    void measuresEachLoadWithItsKeysWrittenBefore() throws InterruptedException {
+        ByteArrayOutputStream printed = new ByteArrayOutputStream();
+        MapTarget target = new MapTarget();
+
+        try (target) {
+            LoadClient.run(target, QUICK, new PrintStream(printed, true, UTF_8));
+        }
+
+        List<ScenarioResult> results =
+                printed.toString(UTF_8).lines().map(ScenarioResult::parse).toList();
+        assertThat(results)
+                .extracting(ScenarioResult::cell)
+                .containsExactly("get:1", "put:4", "cas:4");
+        assertThat(results)
+                .allSatisfy(result -> {
+                    assertThat(result.p50Micros()).isPositive(); // one was done, however late
+                    assertThat(result.failures()).as("%s", result.firstFailure()).isZero();
+                    assertThat(result.conflicts()).isZero();
+                });
+        assertThat(target.raw).hasSize(QUICK.keys());
+        assertThat(target.versions).hasSize(QUICK.keys());
+        assertThat(target.versions.values()).anyMatch(version -> version > 1);
+    }
+}
