@@ -1,5 +1,5 @@
 {
-  description = "FlareDB: a shell with the JDK and the Maven that build it";
+  description = "FlareDB: development shell with the JDK and Maven";
 
   inputs.nixpkgs.url = "github:NixOS/nixpkgs/nixos-unstable";
 
@@ -23,7 +23,7 @@
             pkgs.temurin-bin-25
             pkgs.maven
           ];
-          # Maven itself runs on it too, so that the check of the format does.
+          # Run Maven itself on JDK 25, which enables the format check.
           JAVA_HOME = pkgs.temurin-bin-25;
           FLAREDB_JAVA_HOME = pkgs.temurin-bin-25;
         };

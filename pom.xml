@@ -7,7 +7,7 @@
   <version>0.1.0-SNAPSHOT</version>
   <packaging>pom</packaging>
   <name>FlareDB</name>
-  <description>A distributed key-value store for the JVM with compare-and-swap that happens exactly once.</description>
+  <description>A distributed key-value store for the JVM with exactly-once compare-and-swap.</description>
   <licenses>
     <license>
       <name>Apache-2.0</name>
@@ -33,37 +33,39 @@
   <properties>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-11-22T00:00:00Z</project.build.outputTimestamp>
-    <!-- The libraries that run inside other people's programs override this with 17. -->
+    <!-- The client library and the modules that it depends on override this with 17. -->
     <maven.compiler.release>25</maven.compiler.release>
 
     <errorprone.version>2.50.0</errorprone.version>
     <googlejavaformat.version>2.0.0</googlejavaformat.version>
     <grpc.version>1.85.1</grpc.version>
-    <!-- The newest generator that has a binary for linux-x86_64. -->
+    <!-- The latest version of the generator that has a linux-x86_64 binary. -->
     <grpc.generator.version>1.83.1</grpc.generator.version>
     <jmh.version>1.37</jmh.version>
     <nullaway.version>0.14.3</nullaway.version>
-    <!-- That of gRPC, not the newest: generated code runs with none that is older, so the client would
-         fail in applications that have chosen an older one. -->
+    <!-- Matches the version that gRPC uses. Generated code does not run on an older protobuf runtime,
+         so a newer version would break the client in applications that pin an older one. -->
     <protobuf.version>3.25.9</protobuf.version>
     <surefire.version>3.5.6</surefire.version>
 
-    <!-- What a module adds to Error Prone's flags. -->
+    <!-- Additional Error Prone flags; modules may override this property. -->
     <errorprone.flags />
 
-    <!-- Warnings of what we do on purpose, and often; see docs/decisions. -->
+    <!-- Disables warnings about patterns that the code uses deliberately; see docs/decisions. -->
     <errorprone.off>-Xep:FutureReturnValueIgnored:OFF -Xep:ReferenceEquality:OFF -Xep:EnumOrdinal:OFF -Xep:ArrayRecordComponent:OFF -Xep:AddressSelection:OFF -Xep:StringSplitter:OFF</errorprone.off>
 
-    <!-- What the compiler looks for besides errors, for half of its time. Empty where FlareDB is only
-         built to be used, see bin/flaredb. -->
+    <!-- Static analysis, which takes about half of the compile time. bin/flaredb sets this property to
+         empty when it builds FlareDB only to run it. -->
     <flaredb.checks>-Xplugin:ErrorProne -XepExcludedPaths:.*/target/generated-(test-)?sources/.* -XepDisableWarningsInGeneratedCode -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -XepOpt:NullAway:JSpecifyMode=true ${errorprone.off} ${errorprone.flags}</flaredb.checks>
 
-    <!-- Flags of every JVM that runs FlareDB or its tests: RocksDB and Netty load native code. -->
+    <!-- Flags for every JVM that runs FlareDB or its tests. RocksDB and Netty load native code. -->
     <flaredb.jvm.flags>--enable-native-access=ALL-UNNAMED</flaredb.jvm.flags>
-    <!-- A JVM of tests ends before better compiled code pays: a quarter less work. So does Maven's own,
-         see .mvn/jvm.config: half the work of compiling. -->
+    <!-- Test JVMs are too short-lived to benefit from the C2 compiler. Disabling it saves a quarter of
+         their CPU time. .mvn/jvm.config does the same for Maven, which halves the CPU time of
+         compilation. -->
     <flaredb.test.jvm.flags>${flaredb.jvm.flags} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx1g</flaredb.test.jvm.flags>
-    <!-- So many test classes run at a time, each in one thread: many wait for elections and timeouts. -->
+    <!-- The number of test classes that run concurrently, each on one thread. Many tests mostly wait
+         for elections and timeouts. -->
     <flaredb.test.classes>3</flaredb.test.classes>
     <flaredb.test.parameters>
       junit.jupiter.execution.parallel.enabled = true
@@ -152,7 +154,7 @@
         <artifactId>protobuf-java-util</artifactId>
         <version>${protobuf.version}</version>
         <exclusions>
-          <!-- Older than Guava's. -->
+          <!-- This version is older than the one that Guava requires. -->
           <exclusion>
             <groupId>com.google.j2objc</groupId>
             <artifactId>j2objc-annotations</artifactId>
@@ -171,7 +173,7 @@
         <artifactId>rocksdbjni</artifactId>
         <version>11.8.1</version>
       </dependency>
-      <!-- The Raft library and what it needs; see rdb-raft. -->
+      <!-- SOFAJRaft and its dependencies; see rdb-raft. -->
       <dependency>
         <groupId>com.alipay.sofa</groupId>
         <artifactId>jraft-core</artifactId>
@@ -229,7 +231,7 @@
         <artifactId>core</artifactId>
         <version>0.17.0</version>
         <exclusions>
-          <!-- Jackson 1 of 2012, only for results as JSON. -->
+          <!-- Jackson 1 dates from 2012 and is needed only to export results as JSON. -->
           <exclusion>
             <groupId>org.codehaus.jackson</groupId>
             <artifactId>*</artifactId>
@@ -296,7 +298,8 @@
         <artifactId>awaitility</artifactId>
         <version>4.3.0</version>
       </dependency>
-      <!-- For tests of concurrent classes. Behind it, pinned: what it and AssertJ do not agree on. -->
+      <!-- Lincheck tests concurrent classes. The entries after it pin the transitive dependencies on
+           which Lincheck and AssertJ conflict. -->
       <dependency>
         <groupId>org.jetbrains.lincheck</groupId>
         <artifactId>lincheck</artifactId>
@@ -418,9 +421,9 @@
               <arg>--should-stop=ifError=FLOW</arg>
               <arg>-XDaddTypeAnnotationsToSymbol=true</arg>
               <arg>${flaredb.checks}</arg>
-              <!-- Where Maven itself runs on a JDK 25 it compiles in its own JVM, with what
-                   .mvn/jvm.config opens to Error Prone. Elsewhere in one for each module, with these:
-                   that ends before the JVM's better code would pay. -->
+              <!-- If Maven runs on JDK 25, it compiles in-process, and .mvn/jvm.config opens the
+                   compiler's packages to Error Prone. Otherwise it forks javac for each module with
+                   these flags. The forked JVM is too short-lived to benefit from the C2 compiler. -->
               <arg>-J-XX:TieredStopAtLevel=1</arg>
               <arg>-J-XX:+UseSerialGC</arg>
               <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.api=ALL-UNNAMED</arg>
@@ -495,7 +498,7 @@
                 <dependencyConvergence />
                 <banDuplicatePomDependencyVersions />
                 <bannedDependencies>
-                  <!-- Hessian behind a Raft port has been a remote code execution (CVE-2025-26866). -->
+                  <!-- Hessian on a Raft port has allowed remote code execution (CVE-2025-26866). -->
                   <excludes>
                     <exclude>com.alipay.sofa:bolt</exclude>
                     <exclude>com.alipay.sofa:hessian</exclude>
@@ -521,7 +524,7 @@
       </modules>
     </profile>
     <profile>
-      <!-- google-java-format runs inside Maven's own JVM and needs 25 there; .ci/run sets it. -->
+      <!-- google-java-format runs in Maven's JVM and requires JDK 25; .ci/run selects that JDK. -->
       <id>format</id>
       <activation>
         <jdk>[25,)</jdk>

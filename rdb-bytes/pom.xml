@@ -11,7 +11,7 @@
   <description>Keys, values, key ranges and their limits.</description>
 
   <properties>
-    <!-- Runs inside other people's programs. -->
+    <!-- Part of the client library, which supports Java 17. -->
     <maven.compiler.release>17</maven.compiler.release>
   </properties>
 </project>

@@ -11,26 +11,27 @@
   <description>Whole-process tests.</description>
 
   <properties>
-    <!-- Each has processes of its own, which keep the processors busy. -->
+    <!-- Each test class starts its own processes, which saturate the CPU cores. -->
     <flaredb.test.classes>2</flaredb.test.classes>
     <older.grpc.version>1.68.1</older.grpc.version>
     <older.protobuf.version>3.25.5</older.protobuf.version>
-    <!-- Sizes of the crash loop and of the failovers, and whether missing tools fail a test; the
-         scripts and the build machine set their own. -->
+    <!-- The sizes of the crash and failover tests, and whether a missing tool fails a test. The
+         scripts and CI override these properties. -->
     <flaredb.it.kills>3</flaredb.it.kills>
     <flaredb.it.powerLosses>2</flaredb.it.powerLosses>
     <flaredb.it.failovers>2</flaredb.it.failovers>
     <flaredb.it.missedWrites>10000</flaredb.it.missedWrites>
     <flaredb.it.crashPoints>1</flaredb.it.crashPoints>
     <flaredb.it.strict>false</flaredb.it.strict>
-    <!-- Servers of a test live for seconds, which the better compiler would take for itself; the
-         other flags save a tenth of a start. The scripts for long runs leave all as in production. -->
+    <!-- Test servers run for only seconds, so the C2 compiler would waste CPU time. The other flags
+         reduce startup time by a tenth. The scripts for long runs use the production flags. -->
     <flaredb.it.javaOptions>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+UnlockDiagnosticVMOptions -XX:ArchiveRelocationMode=0</flaredb.it.javaOptions>
   </properties>
 
   <dependencies>
     <dependency>
-      <!-- Its jar is what is tested; also puts every module before the architecture test. -->
+      <!-- The jar under test. This dependency also builds every module before the architecture test
+           runs. -->
       <groupId>io.flaredb</groupId>
       <artifactId>rdb-cli</artifactId>
       <scope>test</scope>
@@ -51,7 +52,8 @@
       <scope>test</scope>
     </dependency>
     <dependency>
-      <!-- For stores of foreign making, and to prove the power loss on RocksDB alone. -->
+      <!-- Creates RocksDB databases that FlareDB did not write, and validates the power-loss
+           simulation against plain RocksDB. -->
       <groupId>org.rocksdb</groupId>
       <artifactId>rocksdbjni</artifactId>
       <scope>test</scope>

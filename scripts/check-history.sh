@@ -1,14 +1,19 @@
 #!/usr/bin/env bash
-# Tells whether histories are linearizable: those that a torture kept (*.history), and logs of Jepsen's
-# register (lines of "process :invoke|:ok|:fail|:info :read|:write|:cas value").
+# Checks whether histories are linearizable. Accepts histories saved by a torture run (*.history)
+# and Jepsen register logs (lines of "process :invoke|:ok|:fail|:info :read|:write|:cas value").
 #
 #   scripts/check-history.sh [--timeout SECONDS] FILE...
 #
-#   --timeout SECONDS  how long each file may take (60)
+#   --timeout SECONDS  time limit per file (default 60)
 #
-# Prints a line for each file, and what is wrong with it. Exits 0 if all are linearizable, 1 if one is
-# not, 2 if an option is wrong, 3 if a file can't be read or is no history, 4 if one is undecided
-# after its time; of several 2 comes before 3, 3 before 1 and 1 before 4.
+# Prints the result for each file and explains any violation.
+#
+# Exit codes, in order of precedence:
+#   2  invalid option
+#   3  a file cannot be read or parsed
+#   1  a history is not linearizable
+#   4  a check timed out without a result
+#   0  all histories are linearizable
 set -euo pipefail
 
 timeout=60
@@ -43,7 +48,7 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 find_java || exit 3
 mkdir -p rdb-it/target || exit 3
 classpath=rdb-it/target/torture.classpath
-# As scripts/torture.sh does: whoever is alone builds.
+# Build only if no other run holds the lock, as scripts/torture.sh does.
 exec 9>rdb-it/target/.torture.lock || exit 3
 if flock -n 9; then
     (maven . -pl rdb-it -am verify dependency:build-classpath \

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# Crashes PD and store under a write load, again and again, and compares what they hold with what they
-# had acknowledged. The long form of CrashLoopIT. Needs a C compiler.
+# Repeatedly crashes the PD and the store under write load, then verifies that all acknowledged
+# writes survived. This is the long version of CrashLoopIT. Requires a C compiler.
 #
 #   scripts/crash-loop.sh [--kill N] [--power N] [--seed N]
 #
-#   --kill N    rounds that end PD, store or both by kill -9 (50)
-#   --power N   rounds in which both also lose what they had not synced (20)
-#   --seed N    repeat the choices of an earlier run, which printed its seed
+#   --kill N    number of rounds that kill the PD, the store or both with SIGKILL (default 50)
+#   --power N   number of rounds that kill both and discard their unsynced data (default 20)
+#   --seed N    random seed; pass the seed printed by an earlier run to reproduce it
 #
-# Prints a line for each round and one for the whole. Exits 0 if nothing acknowledged was lost and no
-# timestamp came twice.
+# Prints one line per round and a summary. Exits with 0 if no acknowledged write was lost and no
+# timestamp was issued twice.
 set -euo pipefail
 
 kills=50 power_losses=20 seed=$(($(date +%s%N) / 1000))
@@ -27,7 +27,7 @@ while [ $# -gt 0 ]; do
         --kill | --power | --seed)
             [ "$1" = --seed ] && digits=18 || digits=9
             if ! [[ ${2-} =~ ^(0|[1-9][0-9]*)$ && ${#2} -le $digits ]]; then
-                echo "crash-loop: $1 needs a number of at most $digits digits" >&2
+                echo "crash-loop: $1 requires a number of at most $digits digits" >&2
                 exit 2
             fi
             case $1 in

@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
-# Kills servers of a cluster of three under a write load, again and again, and compares what the
-# cluster holds with what it had acknowledged; then lets a server miss many writes and another one
-# lose all its data. The long form of LeaderKillIT and SnapshotCatchUpIT.
+# Repeatedly kills servers of a three-node cluster under write load and verifies that all
+# acknowledged writes survived. Then tests snapshot catch-up: one server misses many writes, and
+# another loses all its data. This is the long version of LeaderKillIT and SnapshotCatchUpIT.
 #
 #   scripts/failover.sh [--rounds N] [--writes N] [--seed N]
 #
-#   --rounds N  servers to kill, the leader and a follower in turn (20)
-#   --writes N  writes that the server which is down misses (200000), 40 at least; 0: leave that
-#               part out
-#   --seed N    repeat the choices of an earlier run, which printed its seed
+#   --rounds N  number of kills, alternating between the leader and a follower (default 20)
+#   --writes N  number of writes that the stopped server misses: at least 40, or 0 to skip the
+#               snapshot tests (default 200000)
+#   --seed N    random seed; pass the seed printed by an earlier run to reproduce it
 #
-# Prints a line for each round, and how long writes stood still after a kill: median and worst.
-# Exits 0 if nothing acknowledged was lost, versions are right and all replicas hold the same.
+# Prints one line per round, then the median and maximum time for which writes were unavailable
+# after a kill. Exits with 0 if no acknowledged write was lost, all versions are correct and all
+# replicas are consistent.
 set -euo pipefail
 
 rounds=20 writes=200000 seed=$(($(date +%s%N) / 1000))
@@ -29,7 +30,7 @@ while [ $# -gt 0 ]; do
         --rounds | --writes | --seed)
             [ "$1" = --seed ] && digits=18 || digits=9
             if ! [[ ${2-} =~ ^(0|[1-9][0-9]*)$ && ${#2} -le $digits ]]; then
-                echo "failover: $1 needs a number of at most $digits digits" >&2
+                echo "failover: $1 requires a number of at most $digits digits" >&2
                 exit 2
             fi
             case $1 in
@@ -46,8 +47,8 @@ while [ $# -gt 0 ]; do
     esac
 done
 
-if [ "$writes" -gt 0 ] && [ "$writes" -lt 40 ]; then # they are 160 MiB together
-    echo "failover: --writes is $writes: allowed are 0, and 40 and more" >&2
+if [ "$writes" -gt 0 ] && [ "$writes" -lt 40 ]; then # 160 MiB in total, at most 4 MiB per value
+    echo "failover: --writes is $writes; it must be 0 or at least 40" >&2
     exit 2
 fi
 

@@ -1,14 +1,16 @@
-# Finds the Java that FlareDB runs on, and builds with it. Sourced by bin/flaredb and the scripts here.
+# Functions that locate a suitable JDK and run Maven with it. Sourced by bin/flaredb and by the
+# scripts in this directory.
 #
-# Kept to what bash 3.2 knows, which is what macOS has.
+# This file must stay compatible with bash 3.2, the version that ships with macOS.
 
-readonly NEEDED_JAVA=25
+readonly MIN_JAVA_VERSION=25
 
-# The oldest that Maven can run on here: .mvn/jvm.config names modules, and the plugins want it.
-readonly NEEDED_JAVA_OF_MAVEN=17
+# The minimum Java version for Maven itself: .mvn/jvm.config uses module options, and the plugins
+# require Java 17.
+readonly MIN_MAVEN_JAVA_VERSION=17
 
-# Prints the major version of the Java in folder $1, nothing if there is none. Reads the JDK's
-# release file, which is quicker than to start it.
+# Prints the major version of the Java installation in directory $1, or nothing if there is none.
+# Reads the release file, which is faster than starting a JVM.
 java_version_in() {
     local line
     [ -x "$1/bin/java" ] && [ -r "$1/release" ] || return 0
@@ -16,7 +18,7 @@ java_version_in() {
         case $line in
             JAVA_VERSION=*)
                 line=${line#*\"}
-                line=${line#1.} # up to Java 8
+                line=${line#1.} # Java 8 and older report 1.x
                 echo "${line%%[!0-9]*}"
                 return 0
                 ;;
@@ -24,17 +26,18 @@ java_version_in() {
     done <"$1/release"
 }
 
-# Sets java_home if folder $1 holds a Java that is new enough, with a compiler if is_to_build is set.
-take_if_fit() {
+# Sets java_home to directory $1 if it contains a recent enough Java. If is_to_build is set, the
+# installation must also include javac.
+use_if_suitable() {
     [ -n "$1" ] || return 1
     local version
     version=$(java_version_in "$1")
-    [ -n "$version" ] && [ "$version" -ge "$NEEDED_JAVA" ] &&
+    [ -n "$version" ] && [ "$version" -ge "$MIN_JAVA_VERSION" ] &&
         { [ -z "${is_to_build:-}" ] || [ -x "$1/bin/javac" ]; } && java_home=$1
 }
 
-# For the message when nothing fits: what variable $1, set to $2, points to.
-explain() {
+# Describes, for an error message, the directory $2 that the environment variable $1 points to.
+describe_java_home() {
     local version
     [ -n "$2" ] || return 0
     version=$(java_version_in "$2")
@@ -43,57 +46,59 @@ explain() {
     elif [ -n "$version" ]; then
         echo " $1=$2 is Java $version."
     else
-        echo " $1=$2 holds no Java."
+        echo " $1=$2 is not a Java installation."
     fi
 }
 
-# Prints the folder of the Java at $1. It is started, since that may not be found from its name.
+# Prints the home directory of the java executable $1. Runs the executable, because its path may be
+# a link or a wrapper script.
 home_of() {
     "$1" -XshowSettings:properties -version 2>&1 | sed -n 's/^ *java\.home = //p'
 }
 
-# Sets java_home; if there is none, says why and fails.
+# Sets java_home. If no suitable Java is installed, prints an error and returns 1.
 find_java() {
     local dir path_java home=${HOME:-/nonexistent} script=${0##*/}
-    if [ -n "${FLAREDB_JAVA_HOME:-}" ]; then # who asks for one does not mean any other
-        take_if_fit "$FLAREDB_JAVA_HOME" && return
-        [ -x "$FLAREDB_JAVA_HOME/bin/java" ] && # maybe a folder of links, as Homebrew's
-            take_if_fit "$(home_of "$FLAREDB_JAVA_HOME/bin/java")" && return
-        echo "${script%.sh}: needs Java $NEEDED_JAVA or newer:$(explain FLAREDB_JAVA_HOME "$FLAREDB_JAVA_HOME")" >&2
+    if [ -n "${FLAREDB_JAVA_HOME:-}" ]; then # an explicit choice has no fallback
+        use_if_suitable "$FLAREDB_JAVA_HOME" && return
+        [ -x "$FLAREDB_JAVA_HOME/bin/java" ] && # may be a directory of symlinks (Homebrew)
+            use_if_suitable "$(home_of "$FLAREDB_JAVA_HOME/bin/java")" && return
+        echo "${script%.sh}: requires Java $MIN_JAVA_VERSION or newer:$(describe_java_home FLAREDB_JAVA_HOME "$FLAREDB_JAVA_HOME")" >&2
         return 1
     fi
-    take_if_fit "${JAVA_HOME:-}" && return
+    use_if_suitable "${JAVA_HOME:-}" && return
     for dir in /usr/lib/jvm/* /opt/* /opt/java/* \
         "$home"/.sdkman/candidates/java/* "$home"/.jdks/* \
         /Library/Java/JavaVirtualMachines/*/Contents/Home \
         "$home"/Library/Java/JavaVirtualMachines/*/Contents/Home \
         /opt/homebrew/opt/openjdk*/libexec/openjdk.jdk/Contents/Home \
         /usr/local/opt/openjdk*/libexec/openjdk.jdk/Contents/Home; do
-        take_if_fit "$dir" && return
+        use_if_suitable "$dir" && return
     done
     if path_java=$(command -v java); then
-        take_if_fit "$(home_of "$path_java")" && return
+        use_if_suitable "$(home_of "$path_java")" && return
     fi
-    echo "${script%.sh}: needs a JDK $NEEDED_JAVA or newer and found none: looked at FLAREDB_JAVA_HOME, JAVA_HOME," \
-        "the usual folders (such as /usr/lib/jvm) and PATH." \
-        "Install a JDK $NEEDED_JAVA, or set FLAREDB_JAVA_HOME to the folder of one." \
-        "$(explain JAVA_HOME "${JAVA_HOME:-}")" >&2
+    echo "${script%.sh}: requires JDK $MIN_JAVA_VERSION or newer, but none was found in FLAREDB_JAVA_HOME, JAVA_HOME," \
+        "the standard directories (such as /usr/lib/jvm) or PATH." \
+        "Install JDK $MIN_JAVA_VERSION, or set FLAREDB_JAVA_HOME to its home directory." \
+        "$(describe_java_home JAVA_HOME "${JAVA_HOME:-}")" >&2
     return 1
 }
 
-# Becomes Maven, in folder $1 with arguments $2...: to be called in a subshell, after find_java.
+# Replaces the current shell with Maven, run in directory $1 with the remaining arguments. Call it
+# in a subshell, after find_java.
 maven() {
-    local own=${JAVA_HOME:-} version
+    local maven_java_home=${JAVA_HOME:-} version
     cd "$1" || exit
     shift
-    # It runs on the Java it always does, if that will do, since that is the one which is set up for
-    # this network. It compiles with a JDK that it finds by such a variable.
+    # Maven keeps its default JVM if that is recent enough, because that JVM is configured for the
+    # local network. The build finds the JDK for compilation through this variable.
     export JAVA_FLAREDB_HOME=$java_home
-    if [ -z "$own" ] || [ ! -x "$own/bin/java" ]; then
+    if [ -z "$maven_java_home" ] || [ ! -x "$maven_java_home/bin/java" ]; then
         unset JAVA_HOME
-        own=$(home_of "$(command -v java)") || own=
+        maven_java_home=$(home_of "$(command -v java)") || maven_java_home=
     fi
-    version=$(java_version_in "$own")
-    [ "${version:-0}" -ge "$NEEDED_JAVA_OF_MAVEN" ] || export JAVA_HOME=$java_home
+    version=$(java_version_in "$maven_java_home")
+    [ "${version:-0}" -ge "$MIN_MAVEN_JAVA_VERSION" ] || export JAVA_HOME=$java_home
     exec mvn -q -B -Dstyle.color=never "$@"
 }

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# Proves the core end to end, with PD and a server as processes of their own: timestamps, raw put
-# and get, compare-and-swap, a conflict, kill -9 of both, and everything still there afterwards.
+# Verifies the core features end to end, with a PD and a server running as separate processes:
+# timestamps, raw put and get, compare-and-swap, a CAS conflict, and durability after kill -9 of
+# both processes.
 #
 #   scripts/verify-core.sh
 #
-# Exits 0, or 1 and names the step that failed; 2 if it is given arguments. Leaves nothing behind.
+# Exits with 0 on success, with 1 after printing the step that failed, or with 2 if it is given
+# arguments. Removes its processes and temporary files on exit.
 set -eu -o pipefail
 
 case ${1-} in
@@ -14,7 +16,7 @@ case ${1-} in
         exit 0
         ;;
     *)
-        echo "verify-core: takes no arguments, and was given $*" >&2
+        echo "verify-core: unexpected arguments: $*; see --help" >&2
         exit 2
         ;;
 esac
@@ -23,14 +25,14 @@ root=$(CDPATH='' cd -P "$(dirname "$(readlink -f "$0")")/.." && pwd)
 flaredb=$root/bin/flaredb
 readonly READY_SECONDS=60
 
-"$flaredb" --version >/dev/null # builds it, if this is its first use
+"$flaredb" --version >/dev/null # triggers the build on first use
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/flaredb-verify.XXXXXX")
 pd_pid=
 server_pid=
 step="start"
 
-# As kill -9 does, and quietly: bash would tell of each process that it was killed.
+# Kills both processes with SIGKILL and suppresses bash's "Killed" job messages.
 kill_both() {
     local pids="$pd_pid $server_pid"
     pd_pid=
@@ -39,7 +41,7 @@ kill_both() {
     { kill -9 $pids && wait $pids; } 2>/dev/null || true
 }
 
-# Ends both processes whatever happens, and shows their logs if a step has failed.
+# Runs on every exit. Kills both processes and prints their logs if a step failed.
 clean_up() {
     local status=$?
     trap - EXIT
@@ -68,28 +70,28 @@ fail() {
     exit 1
 }
 
-# Runs a client command; its answer is then in $answer, its exit code in $code.
+# Runs a client command. Stores its standard output in $output and its exit code in $code.
 client() {
     code=0
-    answer=$("$flaredb" --pd "$pd_addr" --timeout 20s "$@" 2>"$work/client.err") || code=$?
+    output=$("$flaredb" --pd "$pd_addr" --timeout 20s "$@" 2>"$work/client.err") || code=$?
 }
 
-# The same, and the answer must be $1.
+# Runs a client command and fails unless it succeeds with the output $1.
 expect() {
-    local wanted=$1
+    local expected=$1
     shift
     client "$@"
     if [ "$code" -ne 0 ]; then
-        fail "flaredb $* exits with $code: $(cat "$work/client.err")"
+        fail "flaredb $* exited with $code: $(cat "$work/client.err")"
     fi
-    [ "$answer" = "$wanted" ] || fail "flaredb $* answers '$answer' instead of '$wanted'"
+    [ "$output" = "$expected" ] || fail "flaredb $* printed '$output'; expected '$expected'"
 }
 
-# Waits until process $2, named $1, has printed its ready line; the line is then in $ready.
+# Waits until the process with name $1 and PID $2 prints its ready line. Stores the line in $ready.
 await_ready() {
     local name=$1 pid=$2 deadline=$((SECONDS + READY_SECONDS))
     while ! ready=$(grep -s -m 1 "^flaredb $name ready: " "$work/$name.out"); do
-        kill -0 "$pid" 2>/dev/null || fail "the $name process ended before it was ready"
+        kill -0 "$pid" 2>/dev/null || fail "the $name process exited before it was ready"
         [ "$SECONDS" -lt "$deadline" ] || fail "the $name is not ready after $READY_SECONDS s"
         sleep 0.1
     done
@@ -110,16 +112,16 @@ start_server() {
     server_addr=$(address_in "$ready")
 }
 
-# The first address of a ready line.
+# Prints the first address in the ready line $1.
 address_in() {
     local rest=${1#*ready: }
     echo "${rest%% *}"
 }
 
-in_base64() { base64 | tr -d '\n'; }
+to_base64() { base64 | tr -d '\n'; }
 
-# Prints a port that nobody listens on. Below those that the system gives to outgoing connections,
-# so that it is still free when a process that was killed comes back to it.
+# Prints an unused port below the ephemeral port range. An outgoing connection therefore cannot take
+# the port before a killed process restarts on it.
 free_port() {
     local port
     while true; do
@@ -131,22 +133,22 @@ free_port() {
     done
 }
 
-# Unsigned 64-bit numbers fit no shell arithmetic; of equal length, text compares as they do.
+# Compares unsigned 64-bit integers, which overflow shell arithmetic, by length and then as text.
 is_greater() {
     [ ${#1} -gt ${#2} ] || { [ ${#1} -eq ${#2} ] && [[ $1 > $2 ]]; }
 }
 
-# Gets timestamps: each must be greater than the one before, also than those of earlier calls.
+# Requests 100 timestamps and checks that they strictly increase, including across calls.
 check_timestamps() {
     local timestamp
     client tso --count 100
-    [ "$code" -eq 0 ] || fail "flaredb tso exits with $code: $(cat "$work/client.err")"
-    [ "$(wc -l <<<"$answer")" -eq 100 ] || fail "asked for 100 timestamps, got '$answer'"
+    [ "$code" -eq 0 ] || fail "flaredb tso exited with $code: $(cat "$work/client.err")"
+    [ "$(wc -l <<<"$output")" -eq 100 ] || fail "requested 100 timestamps, got '$output'"
     while read -r timestamp; do
         is_greater "$timestamp" "$last_timestamp" ||
-            fail "timestamp $timestamp came after $last_timestamp"
+            fail "timestamp $timestamp is not greater than the preceding $last_timestamp"
         last_timestamp=$timestamp
-    done <<<"$answer"
+    done <<<"$output"
 }
 
 begin "PD and a server start with fresh data"
@@ -154,18 +156,18 @@ start_pd "127.0.0.1:$(free_port)"
 start_server "127.0.0.1:$(free_port)"
 passed "PD at $pd_addr, server at $server_addr"
 
-begin "timestamps grow"
+begin "timestamps increase"
 last_timestamp=0
 check_timestamps
 check_timestamps
-passed "200 in a row, up to $last_timestamp"
+passed "200 timestamps, up to $last_timestamp"
 
 begin "raw put and get"
 expect "" raw put greeting "hello, wörld"
 expect "hello, wörld" raw get greeting
 head -c 100000 /dev/urandom >"$work/random"
 expect "" raw put random --value-file "$work/random"
-expect "$(in_base64 <"$work/random")" raw get "$(printf random | in_base64)" --encoding base64
+expect "$(to_base64 <"$work/random")" raw get "$(printf random | to_base64)" --encoding base64
 passed "values match"
 
 begin "compare-and-swap succeeds"
@@ -173,7 +175,7 @@ for version in {1..3}; do
     expect "$version" cas put counter "value $version" --expect "$((version - 1))"
 done
 expect $'3\nvalue 3' cas get counter
-passed "3 swaps, counter is at version 3"
+passed "3 updates, counter is at version 3"
 
 begin "compare-and-swap conflicts"
 client cas put counter "too late" --expect 2
@@ -181,28 +183,28 @@ client cas put counter "too late" --expect 2
 grep -q "is at version 3, expected 2" "$work/client.err" ||
     fail "the current version is not reported: $(cat "$work/client.err")"
 client -o json cas put counter "too late" --expect 2
-[ "$answer" = '{"swapped":false,"current_version":3,"current_value":"value 3"}' ] ||
-    fail "the answer is '$answer'"
+[ "$output" = '{"swapped":false,"current_version":3,"current_value":"value 3"}' ] ||
+    fail "unexpected JSON output: '$output'"
 expect $'3\nvalue 3' cas get counter
-passed "expected 2, told that it is at version 3"
+passed "expected version 2, the conflict reports version 3"
 
-begin "kill -9 of both"
+begin "kill -9 of both processes"
 kill_both
 client raw get greeting --timeout 500ms
-[ "$code" -eq 5 ] || fail "with nothing running, flaredb raw get exits with $code instead of 5"
+[ "$code" -eq 5 ] || fail "with nothing running, flaredb raw get exited with $code instead of 5"
 passed
 
-begin "both start again"
+begin "both processes restart"
 start_pd "$pd_addr"
 start_server "$server_addr"
 passed
 
-begin "everything is still there"
+begin "data survives the restart"
 expect "hello, wörld" raw get greeting
-expect "$(in_base64 <"$work/random")" raw get "$(printf random | in_base64)" --encoding base64
+expect "$(to_base64 <"$work/random")" raw get "$(printf random | to_base64)" --encoding base64
 expect $'3\nvalue 3' cas get counter
 expect 4 cas put counter "value 4" --expect 3
 check_timestamps
-passed "values and versions match, timestamps still grow"
+passed "values and versions match, timestamps still increase"
 
 echo "all passed"

@@ -1,15 +1,15 @@
 /*
- * Fails a process's writes and syncs of the files below one folder, as a dying disk would.
+ * Simulates a failing disk: makes a process's writes and syncs fail for files under one directory.
  *
- * Loaded with LD_PRELOAD. FLAREDB_DISKERRORS_FOLDER names the folder, without a slash at its end, and
- * FLAREDB_DISKERRORS_CONTROL a file of 16 bytes that is mapped into memory, so a fault begins and ends
- * in a process that runs, and costs nothing while there is none:
+ * Load this library with LD_PRELOAD. FLAREDB_DISKERRORS_DIR is the directory, without a trailing
+ * slash. FLAREDB_DISKERRORS_CONTROL is a 16-byte control file. The file is memory-mapped, so a test
+ * can enable and disable a fault in a running process, and an inactive fault adds no system calls:
  *
- *     [errno of writes u32][errno of syncs u32][failed writes u32][failed syncs u32]   native order
+ *     [write errno u32][sync errno u32][failed writes u32][failed syncs u32]   native byte order
  *
- * An errno of 0 is no fault. The failed calls are counted here. Of what a failed write was given, half
- * reaches the file: after an error nobody may rely on either. Sockets, pipes and other folders are not
- * touched.
+ * An errno of 0 disables the fault. This library increments the two counters. A failed write still
+ * writes half of its data, because a caller must not assume that a failed write was either complete
+ * or without effect. Sockets, pipes and files in other directories are not affected.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -37,9 +37,9 @@ static ssize_t (*real_pwritev)(int, const struct iovec *, int, off_t);
 static int (*real_fsync)(int);
 static int (*real_fdatasync)(int);
 static struct control *control;
-static const char *folder;
+static const char *directory;
 
-/* Other libraries may write before this one is told to start. */
+/* Resolves symbols lazily, because other libraries may write before this constructor runs. */
 #define RESOLVE(name) \
     do { \
         if (real_##name == NULL) { \
@@ -49,8 +49,8 @@ static const char *folder;
 
 __attribute__((constructor)) static void start(void) {
     const char *path = getenv("FLAREDB_DISKERRORS_CONTROL");
-    folder = getenv("FLAREDB_DISKERRORS_FOLDER");
-    if (path == NULL || folder == NULL) {
+    directory = getenv("FLAREDB_DISKERRORS_DIR");
+    if (path == NULL || directory == NULL) {
         return;
     }
     int fd = open(path, O_RDWR | O_CLOEXEC);
@@ -65,23 +65,23 @@ __attribute__((constructor)) static void start(void) {
     control = mapped;
 }
 
-static int is_below_folder(int fd) {
+static int is_under_directory(int fd) {
     char link[64];
     char path[4096];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     ssize_t length = readlink(link, path, sizeof path - 1);
-    size_t prefix = strlen(folder);
+    size_t prefix = strlen(directory);
     if (length <= (ssize_t) prefix) {
         return 0;
     }
     path[length] = '\0';
-    return strncmp(path, folder, prefix) == 0 && path[prefix] == '/';
+    return strncmp(path, directory, prefix) == 0 && path[prefix] == '/';
 }
 
-/* The error that a call is to end with, 0 for none; counts it. */
-static int fault(atomic_uint *wanted, atomic_uint *failed, int fd) {
-    unsigned error = atomic_load(wanted);
-    if (error == 0 || !is_below_folder(fd)) {
+/* Returns the errno to inject into this call, or 0 for none. Counts the injected error. */
+static int fault(atomic_uint *configured_errno, atomic_uint *failed, int fd) {
+    unsigned error = atomic_load(configured_errno);
+    if (error == 0 || !is_under_directory(fd)) {
         return 0;
     }
     atomic_fetch_add(failed, 1);
@@ -96,7 +96,7 @@ static int sync_fault(int fd) {
     return control == NULL ? 0 : fault(&control->sync_errno, &control->failed_syncs, fd);
 }
 
-/* Ends a call with an error, whatever the half write before it said. */
+/* Fails a call with the given errno and discards the result of the partial write. */
 static int fail(int error, ssize_t ignored) {
     (void) ignored;
     errno = error;

@@ -1,13 +1,14 @@
 /*
- * Sets the wall clock of one process forward and back while it runs.
+ * Shifts the wall clock of a running process forward or backward.
  *
- * Loaded with LD_PRELOAD. FLAREDB_FAKECLOCK_CONTROL names a file of 8 bytes that is mapped into memory:
- * the nanoseconds, i64 in native order, by which the process sees the clock ahead of the true one.
- * Clocks that only measure (CLOCK_MONOTONIC) are not touched.
+ * Load this library with LD_PRELOAD. FLAREDB_FAKECLOCK_CONTROL is a memory-mapped 8-byte file that
+ * contains the offset from the real clock in nanoseconds (i64, native byte order). CLOCK_MONOTONIC
+ * is not affected.
  *
- * A wait until a time of day has to be turned back into true time, or a clock that is a day ahead would
- * make it last a day. Which clock a condition waits by is not to be seen from outside; but the monotonic
- * one counts from the start of the machine, so a deadline of more than thirty years is of the other.
+ * Absolute wall-clock deadlines are converted back to real time. Otherwise, a clock that is one day
+ * ahead would extend every timed wait by one day. There is no API to query which clock a condition
+ * variable uses. The monotonic clock counts from boot, so a deadline greater than thirty years is
+ * assumed to be a wall-clock deadline.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -24,8 +25,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define NANOS 1000000000LL
-#define THIRTY_YEARS 1000000000LL
+#define NANOS_PER_SECOND 1000000000LL
+#define THIRTY_YEARS_SECONDS 1000000000LL
 
 static _Atomic int64_t *offset_nanos;
 static int (*real_clock_gettime)(clockid_t, struct timespec *);
@@ -37,7 +38,7 @@ __attribute__((constructor)) static void start(void) {
     real_clock_gettime = dlsym(RTLD_NEXT, "clock_gettime");
     real_clockwait = dlsym(RTLD_NEXT, "pthread_cond_clockwait");
     real_sem_timedwait = dlsym(RTLD_NEXT, "sem_timedwait");
-    /* Of the two versions on x86-64, the older has conditions of another layout. */
+    /* x86-64 has two versions of this symbol. The older one uses a different pthread_cond_t layout. */
     real_timedwait = dlvsym(RTLD_NEXT, "pthread_cond_timedwait", "GLIBC_2.3.2");
     if (real_timedwait == NULL) {
         real_timedwait = dlsym(RTLD_NEXT, "pthread_cond_timedwait");
@@ -57,14 +58,14 @@ __attribute__((constructor)) static void start(void) {
 }
 
 static struct timespec shifted(struct timespec at, int64_t nanos) {
-    int64_t sum = at.tv_nsec + nanos % NANOS;
-    at.tv_sec += nanos / NANOS;
+    int64_t sum = at.tv_nsec + nanos % NANOS_PER_SECOND;
+    at.tv_sec += nanos / NANOS_PER_SECOND;
     if (sum < 0) {
         at.tv_sec--;
-        sum += NANOS;
-    } else if (sum >= NANOS) {
+        sum += NANOS_PER_SECOND;
+    } else if (sum >= NANOS_PER_SECOND) {
         at.tv_sec++;
-        sum -= NANOS;
+        sum -= NANOS_PER_SECOND;
     }
     at.tv_nsec = sum;
     return at;
@@ -75,7 +76,7 @@ static int64_t offset(void) {
 }
 
 int clock_gettime(clockid_t clock, struct timespec *now) {
-    /* Other libraries may ask before this one is told to start. */
+    /* Other libraries may read the clock before this library's constructor runs. */
     int result = real_clock_gettime == NULL ? (int) syscall(SYS_clock_gettime, clock, now)
                                             : real_clock_gettime(clock, now);
     if (result == 0 && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)) {
@@ -104,19 +105,19 @@ time_t time(time_t *now) {
 
 int pthread_cond_timedwait(pthread_cond_t *restrict condition, pthread_mutex_t *restrict mutex,
         const struct timespec *restrict deadline) {
-    struct timespec true_deadline =
-            deadline->tv_sec < THIRTY_YEARS ? *deadline : shifted(*deadline, -offset());
-    return real_timedwait(condition, mutex, &true_deadline);
+    struct timespec real_deadline =
+            deadline->tv_sec < THIRTY_YEARS_SECONDS ? *deadline : shifted(*deadline, -offset());
+    return real_timedwait(condition, mutex, &real_deadline);
 }
 
 int pthread_cond_clockwait(pthread_cond_t *restrict condition, pthread_mutex_t *restrict mutex,
         clockid_t clock, const struct timespec *restrict deadline) {
-    struct timespec true_deadline =
+    struct timespec real_deadline =
             clock == CLOCK_REALTIME ? shifted(*deadline, -offset()) : *deadline;
-    return real_clockwait(condition, mutex, clock, &true_deadline);
+    return real_clockwait(condition, mutex, clock, &real_deadline);
 }
 
 int sem_timedwait(sem_t *restrict semaphore, const struct timespec *restrict deadline) {
-    struct timespec true_deadline = shifted(*deadline, -offset());
-    return real_sem_timedwait(semaphore, &true_deadline);
+    struct timespec real_deadline = shifted(*deadline, -offset());
+    return real_sem_timedwait(semaphore, &real_deadline);
 }

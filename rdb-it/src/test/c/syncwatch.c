@@ -1,34 +1,38 @@
 /*
- * Writes down how much of each file a process has made durable, and what it has not.
+ * Records which parts of each file a process has made durable, so that a test can simulate a power
+ * loss.
  *
- * Loaded with LD_PRELOAD. Each fsync or fdatasync that succeeds appends one line to the file named by
- * FLAREDB_SYNCWATCH_LOG:
+ * Load this library with LD_PRELOAD. Each successful fsync or fdatasync appends one line to the file
+ * named by FLAREDB_SYNCWATCH_LOG:
  *
- *     <inode> <seconds of birth> <nanoseconds of birth> <size in bytes> <began>
+ *     <inode> <birth time seconds> <birth time nanoseconds> <size in bytes> <start time>
  *
- * The size is taken before the call: bytes that another thread appends while the call runs may not be
- * covered by it. The line is written before the caller sees the call return, so whatever a process
- * acknowledged after a sync is in the log. The time of birth tells a file from a later one that got its
- * inode. Nothing but these two calls counts as durable (not sync_file_range, not closing a file); what
- * a kernel writes back by itself does not count either, since no one may rely on it.
+ * The size is read before the sync, because the sync may not cover bytes that another thread appends
+ * concurrently. The line is written before the call returns, so the log covers everything that the
+ * process acknowledges after a sync. The birth time distinguishes a file from a later file that
+ * reuses its inode. Only fsync and fdatasync count as durable. sync_file_range, close and kernel
+ * writeback do not, because they guarantee nothing.
  *
- * A size says nothing of bytes that are written over. So before a pwrite does that, it puts the old bytes
- * into a file of their own, in a folder beside the log that has its name with ".overwritten" behind it:
+ * The size does not describe overwritten bytes. Before a pwrite overwrites existing bytes, this
+ * library saves them to a file in the directory "<log>.overwritten". The file name is:
  *
- *     <inode> <seconds of birth> <nanoseconds of birth> <offset> <began>
+ *     <inode> <birth time seconds> <birth time nanoseconds> <offset> <start time>
  *
- * Both times of beginning are nanoseconds of the machine's monotonic clock, which goes on from one process
- * to the next, and are taken under one lock, which a pwrite holds until it is done: a sync covers the
- * overwrites that began before it, and no others. Then their old bytes are deleted. Only pwrite is watched
- * (in Java, FileChannel.write with a position): not write, the vectored calls, or mapped memory, and a file
- * that is cut short and grows again counts as durable up to its longest synced size.
+ * Start times are CLOCK_MONOTONIC nanoseconds, so they are comparable across processes. They are
+ * read under one lock, which a pwrite holds until it completes. A sync therefore covers exactly the
+ * overwrites that started before it, and it deletes their saved bytes.
  *
- * Two faults can be had on top, each by an environment variable:
+ * Limitations: only pwrite is intercepted (in Java, FileChannel.write with a position); write,
+ * vectored writes and memory-mapped writes are not. A file that is truncated and then extended
+ * counts as durable up to its largest synced size.
  *
- *     FLAREDB_SYNCWATCH_KILL_AT=n    the process ends, as by kill -9, just before its n-th sync
- *     FLAREDB_SYNCWATCH_STALL=path   no sync begins while a file of this name exists: a stalled disk
+ * Two environment variables inject additional faults:
  *
- * Where any of this cannot be written the process is aborted: a log with gaps would blame the database.
+ *     FLAREDB_SYNCWATCH_KILL_AT=n    kills the process with SIGKILL just before its n-th sync
+ *     FLAREDB_SYNCWATCH_STALL=path   blocks every sync while this file exists (a stalled disk)
+ *
+ * If a record cannot be written, the process aborts. An incomplete log would make the test report
+ * data loss that the database did not cause.
  */
 #define _GNU_SOURCE
 #include <dirent.h>
@@ -51,12 +55,12 @@ static int (*real_fdatasync)(int);
 static ssize_t (*real_pwrite)(int, const void *, size_t, off_t);
 static int log_fd = -1;
 static int overwritten_fd = -1;
-static pthread_mutex_t order = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t order_lock = PTHREAD_MUTEX_INITIALIZER;
 static long kill_at;
 static const char *stall_path;
 static atomic_long syncs;
 
-static void give_up(const char *problem) {
+static void die(const char *problem) {
     perror(problem);
     abort();
 }
@@ -71,12 +75,12 @@ __attribute__((constructor)) static void start(void) {
     const char *path = getenv("FLAREDB_SYNCWATCH_LOG");
     if (path != NULL) {
         log_fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
-        char folder[4096];
-        snprintf(folder, sizeof folder, "%s.overwritten", path);
-        mkdir(folder, 0755); /* it may be there: the next line tells */
-        overwritten_fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        char directory[4096];
+        snprintf(directory, sizeof directory, "%s.overwritten", path);
+        mkdir(directory, 0755); /* may already exist; the open below detects real errors */
+        overwritten_fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (log_fd < 0 || overwritten_fd < 0) {
-            give_up("syncwatch: cannot open the log");
+            die("syncwatch: cannot open the log");
         }
     }
 }
@@ -90,34 +94,34 @@ static void inject_faults(void) {
     }
 }
 
-/* A file as it is when a write or a sync of it begins. */
-struct moment {
-    char identity[64]; /* the first three fields, each with a space behind it */
+/* The state of a file at the start of a write or sync. */
+struct file_state {
+    char identity[64]; /* the first three fields, each followed by a space */
     unsigned long long size;
-    unsigned long long began;
+    unsigned long long start_nanos;
 };
 
-/* Returns 0 if the file system cannot tell. The caller holds the lock. */
-static int look(int fd, struct moment *moment) {
+/* Returns 0 if statx fails. The caller must hold the lock. */
+static int read_file_state(int fd, struct file_state *state) {
     struct statx file;
     struct timespec now;
     if (statx(fd, "", AT_EMPTY_PATH, STATX_INO | STATX_SIZE | STATX_BTIME, &file) != 0) {
         return 0;
     }
     clock_gettime(CLOCK_MONOTONIC, &now);
-    snprintf(moment->identity, sizeof moment->identity, "%llu %lld %u ",
+    snprintf(state->identity, sizeof state->identity, "%llu %lld %u ",
             (unsigned long long) file.stx_ino, (long long) file.stx_btime.tv_sec,
             file.stx_btime.tv_nsec);
-    moment->size = file.stx_size;
-    moment->began = now.tv_sec * 1000000000ULL + now.tv_nsec;
+    state->size = file.stx_size;
+    state->start_nanos = now.tv_sec * 1000000000ULL + now.tv_nsec;
     return 1;
 }
 
-static void keep_old_bytes(int fd, const struct moment *before, off_t offset, size_t count) {
+static void save_old_bytes(int fd, const struct file_state *before, off_t offset, size_t count) {
     char name[128];
-    snprintf(name, sizeof name, "%s%lld %llu", before->identity, (long long) offset, before->began);
+    snprintf(name, sizeof name, "%s%lld %llu", before->identity, (long long) offset, before->start_nanos);
     int copy = openat(overwritten_fd, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-    /* Opened once more, since the process may have opened it for writing only. */
+    /* Reopen the file, because the process may have opened it write-only. */
     snprintf(name, sizeof name, "/proc/self/fd/%d", fd);
     int original = open(name, O_RDONLY | O_CLOEXEC);
     ssize_t copied = 1;
@@ -126,7 +130,7 @@ static void keep_old_bytes(int fd, const struct moment *before, off_t offset, si
         count -= copied > 0 ? (size_t) copied : 0;
     }
     if (copied <= 0) {
-        give_up("syncwatch: cannot keep what is overwritten");
+        die("syncwatch: cannot save the overwritten bytes");
     }
     close(original);
     close(copy);
@@ -136,14 +140,14 @@ ssize_t pwrite(int fd, const void *bytes, size_t count, off_t offset) {
     if (log_fd < 0) {
         return real_pwrite(fd, bytes, count, offset);
     }
-    pthread_mutex_lock(&order);
-    struct moment before;
-    if (count > 0 && look(fd, &before) && offset >= 0 && (unsigned long long) offset < before.size) {
+    pthread_mutex_lock(&order_lock);
+    struct file_state before;
+    if (count > 0 && read_file_state(fd, &before) && offset >= 0 && (unsigned long long) offset < before.size) {
         unsigned long long old = before.size - (unsigned long long) offset;
-        keep_old_bytes(fd, &before, offset, old < count ? (size_t) old : count);
+        save_old_bytes(fd, &before, offset, old < count ? (size_t) old : count);
     }
     ssize_t result = real_pwrite(fd, bytes, count, offset);
-    pthread_mutex_unlock(&order);
+    pthread_mutex_unlock(&order_lock);
     return result;
 }
 
@@ -151,50 +155,53 @@ ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t offset) {
     return pwrite(fd, bytes, count, offset);
 }
 
-/* Deletes the old bytes that a sync has made obsolete. The log tells that already: this saves space. */
-static void forget_old_bytes(const struct moment *before_sync) {
+/* Deletes saved bytes that a sync made obsolete. This only frees space; the log is authoritative. */
+static void delete_old_bytes(const struct file_state *before_sync) {
     int fd = openat(overwritten_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *folder = fdopendir(fd);
-    if (folder == NULL) {
-        give_up("syncwatch: cannot list what is overwritten");
+    DIR *directory = fdopendir(fd);
+    if (directory == NULL) {
+        die("syncwatch: cannot list the saved overwrites");
     }
     size_t length = strlen(before_sync->identity);
     struct dirent *entry;
-    while ((entry = readdir(folder)) != NULL) {
+    while ((entry = readdir(directory)) != NULL) {
         if (strncmp(entry->d_name, before_sync->identity, length) == 0
-                && strtoull(strrchr(entry->d_name, ' '), NULL, 10) < before_sync->began) {
+                && strtoull(strrchr(entry->d_name, ' '), NULL, 10) < before_sync->start_nanos) {
             unlinkat(overwritten_fd, entry->d_name, 0);
         }
     }
-    closedir(folder);
+    closedir(directory);
 }
 
-static int watch(int fd, int (*sync_call)(int)) {
-    struct moment before;
-    pthread_mutex_lock(&order);
-    int known = log_fd >= 0 && look(fd, &before);
-    pthread_mutex_unlock(&order);
+static int sync_and_record(int fd, int (*sync_call)(int)) {
+    struct file_state before;
+    pthread_mutex_lock(&order_lock);
+    int known = log_fd >= 0 && read_file_state(fd, &before);
+    pthread_mutex_unlock(&order_lock);
     inject_faults();
     int result = sync_call(fd);
     int sync_errno = errno;
     if (known && result == 0) {
         char line[128];
         int length = snprintf(line, sizeof line, "%s%llu %llu\n",
-                before.identity, before.size, before.began);
-        /* One write with O_APPEND: lines of several threads and processes do not mix. */
+                before.identity, before.size, before.start_nanos);
+        /*
+         * A single O_APPEND write keeps lines from different threads and processes from
+         * interleaving.
+         */
         if (write(log_fd, line, (size_t) length) != length) {
-            give_up("syncwatch: cannot write the log");
+            die("syncwatch: cannot write the log");
         }
-        forget_old_bytes(&before);
+        delete_old_bytes(&before);
     }
     errno = sync_errno;
     return result;
 }
 
 int fsync(int fd) {
-    return watch(fd, real_fsync);
+    return sync_and_record(fd, real_fsync);
 }
 
 int fdatasync(int fd) {
-    return watch(fd, real_fdatasync);
+    return sync_and_record(fd, real_fdatasync);
 }

@@ -14,14 +14,17 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 
-/** A user's program, started from its source by an older Java with nothing but the client to help it. */
+/**
+ * A sample application that runs in source-file mode on an older JDK, with only the client library
+ * and its dependencies on the class path.
+ */
 public class Session {
-    /** A busy machine takes its time to start everything. */
-    private static final FlareDbOptions PATIENT = FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(60));
+    /** The timeout is long because startup can be slow on a loaded machine. */
+    private static final FlareDbOptions OPTIONS = FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(60));
 
     public static void main(String[] args) throws Exception {
         Bytes key = Bytes.utf8("greeting");
-        try (FlareDb db = FlareDb.connect(args[0], PATIENT)) {
+        try (FlareDb db = FlareDb.connect(args[0], OPTIONS)) {
             db.raw().put(key, Bytes.utf8("hello"));
             expect("hello", db.raw().get(key).map(Bytes::utf8).orElseThrow());
             db.raw().batchPut(Map.of(Bytes.utf8("a"), Bytes.utf8("1"), Bytes.utf8("b"), Bytes.utf8("2")));
@@ -37,12 +40,12 @@ public class Session {
 
             expect(new CasResult.Swapped(1), db.cas().put(key, 0, Bytes.utf8("one")));
             if (!(db.cas().put(key, 7, Bytes.utf8("two")) instanceof CasResult.Conflict conflict)) {
-                throw new AssertionError("no conflict");
+                throw new AssertionError("expected a CAS conflict");
             }
             expect(1L, conflict.currentVersion());
-            VersionedValue updated = db.cas().update(key, now -> Bytes.utf8(now.orElseThrow().utf8() + "!"));
+            VersionedValue updated = db.cas().update(key, current -> Bytes.utf8(current.orElseThrow().utf8() + "!"));
             expect("one!", updated.value().utf8());
-            expect(3L, db.cas().async().update(key, now -> Bytes.utf8("two")).join().version());
+            expect(3L, db.cas().async().update(key, current -> Bytes.utf8("two")).join().version());
             expect(
                     new CasBatchResult.Swapped(Map.of(key, 4L)),
                     db.cas().batch(List.of(CasOperation.swap(key, 3, Bytes.utf8("three")))));

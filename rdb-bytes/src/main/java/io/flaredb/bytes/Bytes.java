@@ -7,54 +7,57 @@ import java.util.Arrays;
 import java.util.HexFormat;
 
 /**
- * An immutable sequence of bytes: a key or a value.
+ * An immutable byte string that represents a key or a value.
  *
- * <p>Ordered as the store orders keys: byte by byte, unsigned, a prefix before what it is a prefix
- * of. Thread-safe.
+ * <p>Instances are ordered the way the store orders keys: lexicographically by unsigned byte
+ * value. This class is thread-safe.
  */
 public final class Bytes implements Comparable<Bytes> {
-    /** No bytes: an empty value, or the open end of a {@link KeyRange}; never a key. */
+    /**
+     * The empty byte string. It is valid as a value and as an unbounded end of a {@link KeyRange},
+     * but not as a key.
+     */
     public static final Bytes EMPTY = new Bytes(new byte[0]);
 
-    private static final int SHOWN_BYTES = 64;
+    private static final int MAX_DISPLAYED_BYTES = 64;
 
     private final byte[] array;
-    private int hash; // 0: not computed yet; racing threads compute the same
+    private int hash; // 0 until first computed; the data race is benign
 
     private Bytes(byte[] array) {
         this.array = array;
     }
 
-    /** Copies {@code array}. */
+    /** Returns a byte string that contains a copy of {@code array}. */
     public static Bytes of(byte[] array) {
         return new Bytes(array.clone());
     }
 
-    /** The UTF-8 encoding of {@code text}. */
+    /** Returns the UTF-8 encoding of {@code text}. */
     public static Bytes utf8(String text) {
         return new Bytes(text.getBytes(StandardCharsets.UTF_8));
     }
 
     /**
-     * Takes {@code array} over without copying it.
+     * Returns a byte string that is backed by {@code array}, without copying it.
      *
-     * @param array must never be changed again by anyone
+     * @param array must not be modified after this call
      */
     public static Bytes wrap(byte[] array) {
         return new Bytes(array);
     }
 
-    /** A copy of the bytes. */
+    /** Returns a copy of the bytes. */
     public byte[] toByteArray() {
         return array.clone();
     }
 
-    /** The bytes themselves, not a copy: for reading only. */
+    /** Returns the backing array without copying it. The caller must not modify the array. */
     public byte[] unsafeArray() {
         return array;
     }
 
-    /** Number of bytes. */
+    /** Returns the length in bytes. */
     public int size() {
         return array.length;
     }
@@ -64,9 +67,9 @@ public final class Bytes implements Comparable<Bytes> {
     }
 
     /**
-     * The bytes read as UTF-8.
+     * Decodes the bytes as UTF-8.
      *
-     * @throws IllegalStateException if they are not valid UTF-8
+     * @throws IllegalStateException if the bytes are not valid UTF-8
      */
     public String utf8() {
         try {
@@ -76,7 +79,7 @@ public final class Bytes implements Comparable<Bytes> {
         }
     }
 
-    /** The smallest key above this one: the same bytes with a zero byte behind them. */
+    /** Returns the smallest key greater than this one, which is this key plus a zero byte. */
     public Bytes next() {
         return new Bytes(Arrays.copyOf(array, array.length + 1));
     }
@@ -101,10 +104,13 @@ public final class Bytes implements Comparable<Bytes> {
         return h;
     }
 
-    /** For people: printable ASCII quoted as it is, anything else in hex; long ones cut. */
+    /**
+     * Returns a representation for logs and error messages: quoted text if the bytes are printable
+     * ASCII, otherwise hexadecimal. Only the first 64 bytes are shown.
+     */
     @Override
     public String toString() {
-        int shown = Math.min(array.length, SHOWN_BYTES);
+        int shown = Math.min(array.length, MAX_DISPLAYED_BYTES);
         String tail = shown < array.length ? "... (" + array.length + " bytes)" : "";
         for (int i = 0; i < shown; i++) {
             if (array[i] < 0x20 || array[i] == 0x7f) {

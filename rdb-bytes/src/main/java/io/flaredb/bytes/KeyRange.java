@@ -3,20 +3,23 @@ package io.flaredb.bytes;
 import java.util.Arrays;
 
 /**
- * A range of keys in unsigned byte order.
+ * An immutable half-open range of keys in unsigned lexicographic order.
  *
- * @param startInclusive first key; empty: from the first key there can be
- * @param endExclusive first key behind the range; empty: unbounded
+ * @param startInclusive the lower bound; empty means no lower bound
+ * @param endExclusive the upper bound; empty means no upper bound
  */
 public record KeyRange(Bytes startInclusive, Bytes endExclusive) {
-    /** Every key. */
+    /** The range that contains all keys. */
     public static final KeyRange ALL = new KeyRange(Bytes.EMPTY, Bytes.EMPTY);
 
-    /** The keys that begin with {@code prefix}, itself included; empty: every key. */
+    /**
+     * Returns the range of all keys that start with {@code prefix}, including the prefix itself.
+     * An empty prefix matches all keys.
+     */
     public static KeyRange startingWith(Bytes prefix) {
         byte[] end = prefix.toByteArray();
         int size = end.length;
-        while (size > 0 && end[size - 1] == (byte) 0xff) { // nothing is above that in its place
+        while (size > 0 && end[size - 1] == (byte) 0xff) { // 0xff cannot be incremented
             size--;
         }
         if (size > 0) {
@@ -30,12 +33,12 @@ public record KeyRange(Bytes startInclusive, Bytes endExclusive) {
                 && (endExclusive.isEmpty() || key.compareTo(endExclusive) < 0);
     }
 
-    /** Whether no key can be in the range. */
+    /** Returns whether the range is bounded and its start is not less than its end. */
     public boolean isEmpty() {
         return !endExclusive.isEmpty() && startInclusive.compareTo(endExclusive) >= 0;
     }
 
-    /** The keys that are in both ranges. */
+    /** Returns the intersection of the two ranges, which may be empty. */
     public KeyRange intersect(KeyRange other) {
         Bytes start =
                 startInclusive.compareTo(other.startInclusive) >= 0

@@ -1,8 +1,8 @@
 /**
- * Keys, values, ranges of keys, and how long they may be.
+ * Keys, values, key ranges and their size limits.
  *
- * <p>Everything here is immutable and belongs to no thread. The package has no dependencies, since
- * it is part of the client's API and of the storage engine alike.
+ * <p>All types are immutable and thread-safe. The package has no dependencies, because both the
+ * client API and the storage engine use it.
  */
 @NullMarked
 package io.flaredb.bytes;

@@ -60,7 +60,7 @@ cas put k v --expect -1                | '--expect': '-1' is not an unsigned 64-
 cas put k v --expect +1                | '--expect': '+1' is not an unsigned 64-bit integer
 cas put k v --expect 18446744073709551616 | is not an unsigned 64-bit integer
 cas delete k --expect 1.5              | '--expect': '1.5' is not an unsigned 64-bit integer
-cas batch                              | batch is empty: allowed are 1 to 1000 operations
+cas batch                              | batch is empty; it must have between 1 and 1000 operations
 cas batch --put k 1                    | --put
 cas batch --put k 0 -hello             | but found '-hello': give a key or value that starts with a dash in --encoding hex or base64 (see
 cas batch --put k 0 -hello             | flaredb: expected parameter 3 (of 3 mandatory parameters) for option '--put'
@@ -99,7 +99,7 @@ server --data-dir d --initial-replicas 0 | '--initial-replicas': '0' is not a wh
 server --data-dir d --initial-replicas 8 | '--initial-replicas': '8' is not a whole number, 1 to 7
 server --data-dir d --initial-regions b,a | '--initial-regions': 'b,a' has "a" behind "b": keys must ascend, each once
 server --data-dir d --initial-regions a,a | keys must ascend, each once
-server --data-dir d --initial-regions a, | '--initial-regions': 'a,': key is empty: allowed are 1 to 4096 bytes
+server --data-dir d --initial-regions a, | '--initial-regions': 'a,': key is empty; it must be between 1 and 4096 bytes
 pd --data-dir d --busy-poll yes        | '--busy-poll': 'yes' is not one of auto, on, off
 server --data-dir d --reads fast       | '--reads': 'fast' is not one of read-index, lease
 server --data-dir d --election-timeout 99ms | '99ms' is not a number with ms, s or m behind it, 100ms to 60s, for example 5s
@@ -169,13 +169,13 @@ completion csh                         | unexpected argument 'csh'
     @Test
     void refusesKeysAndValuesBeyondTheLimits(@TempDir Path folder) throws IOException {
         Path large = Files.write(folder.resolve("large"), new byte[4 * 1024 * 1024 + 1]);
-        assertUsage(Run.flaredb("raw", "get", ""), "key is empty: allowed are 1 to 4096 bytes");
+        assertUsage(Run.flaredb("raw", "get", ""), "key is empty; it must be between 1 and 4096 bytes");
         assertUsage(
                 Run.flaredb("cas", "get", "k".repeat(4097)),
-                "key is 4097 bytes: allowed are 1 to 4096");
+                "key is 4097 bytes; the maximum is 4096");
         assertUsage(
                 Run.flaredb("raw", "put", "k", "v".repeat(4 * 1024 * 1024 + 1)),
-                "value is 4194305 bytes: allowed are at most 4194304");
+                "value is 4194305 bytes; the maximum is 4194304");
         assertUsage(
                 Run.flaredb("raw", "put", "k", "--value-file", large.toString()),
                 "is longer: allowed are at most 4194304 bytes");

@@ -18,10 +18,10 @@ class DoorTest {
     private static final Bytes VALUE = Bytes.utf8("v");
     private static final Bytes LONG_KEY = Bytes.wrap(new byte[4 * 1024 + 1]);
     private static final Bytes LONG_VALUE = Bytes.wrap(new byte[4 * 1024 * 1024 + 1]);
-    private static final String KEY_EMPTY = "key is empty: allowed are 1 to 4096 bytes";
-    private static final String KEY_TOO_LONG = "key is 4097 bytes: allowed are 1 to 4096";
+    private static final String KEY_EMPTY = "key is empty; it must be between 1 and 4096 bytes";
+    private static final String KEY_TOO_LONG = "key is 4097 bytes; the maximum is 4096";
     private static final String VALUE_TOO_LONG =
-            "value is 4194305 bytes: allowed are at most 4194304";
+            "value is 4194305 bytes; the maximum is 4194304";
 
     private final FlareDb db = FlareDb.connect("127.0.0.1:1");
 
@@ -66,10 +66,10 @@ class DoorTest {
         }
         assertRefused(
                 () -> db.raw().batchGet(keys),
-                "batch has 10001 entries: allowed are at most 10000");
+                "batch has 10001 entries; the maximum is 10000");
         assertRefused(
                 () -> db.raw().batchPut(large),
-                "batch has 20971530 bytes: allowed are at most 16777216");
+                "batch has 20971530 bytes; the maximum is 16777216");
     }
 
     @Test
@@ -87,12 +87,12 @@ class DoorTest {
                         .toList();
         assertRefused(
                 () -> db.cas().batch(List.of()),
-                "batch is empty: allowed are 1 to 1000 operations");
+                "batch is empty; it must have between 1 and 1000 operations");
         assertRefused(
-                () -> db.cas().batch(many), "batch has 1001 operations: allowed are 1 to 1000");
+                () -> db.cas().batch(many), "batch has 1001 operations; the maximum is 1000");
         assertRefused(
                 () -> db.cas().batch(large),
-                "batch has 20971530 bytes: allowed are at most 16777216");
+                "batch has 20971530 bytes; the maximum is 16777216");
         assertRefused(
                 () -> db.cas().batch(List.of(swap, CasOperation.delete(KEY, 7))),
                 "batch has key \"k\" twice: allowed is one operation for each key");

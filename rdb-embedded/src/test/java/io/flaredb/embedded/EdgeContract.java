@@ -173,11 +173,11 @@ abstract class EdgeContract extends FlareDbContract {
         fails(
                 onKey(Bytes.EMPTY),
                 InvalidRequestException.class,
-                "key is empty: allowed are 1 to 4096 bytes");
+                "key is empty; it must be between 1 and 4096 bytes");
         fails(
                 onKey(LONGEST_KEY.next()),
                 InvalidRequestException.class,
-                "key is 4097 bytes: allowed are 1 to 4096");
+                "key is 4097 bytes; the maximum is 4096");
     }
 
     @Test
@@ -185,7 +185,7 @@ abstract class EdgeContract extends FlareDbContract {
         fails(
                 onValue(LONGEST_VALUE.next()),
                 InvalidRequestException.class,
-                "value is 4194305 bytes: allowed are at most 4194304");
+                "value is 4194305 bytes; the maximum is 4194304");
         assertThat(db().raw().get(KEY)).isEmpty();
         assertThat(db().cas().get(KEY)).isEmpty();
     }
@@ -311,7 +311,7 @@ abstract class EdgeContract extends FlareDbContract {
         db().raw().batchPut(largest);
         assertThat(db().raw().batchGet(largest.keySet())).isEqualTo(largest);
         largest.put(KEY, Bytes.EMPTY);
-        String tooLarge = "batch has 16777217 bytes: allowed are at most 16777216";
+        String tooLarge = "batch has 16777217 bytes; the maximum is 16777216";
         fails(
                 List.of(
                         new Call(
@@ -350,7 +350,7 @@ abstract class EdgeContract extends FlareDbContract {
         most.addAll(keys.subList(0, 5_000)); // each counts once
         assertThat(db().raw().batchGet(most)).hasSize(1);
 
-        String tooMany = "batch has 10001 entries: allowed are at most 10000";
+        String tooMany = "batch has 10001 entries; the maximum is 10000";
         Map<Bytes, Bytes> entries = new LinkedHashMap<>();
         keys.forEach(key -> entries.put(key, Bytes.EMPTY));
         fails(
@@ -375,7 +375,7 @@ abstract class EdgeContract extends FlareDbContract {
         fails(
                 List.of(batch()),
                 InvalidRequestException.class,
-                "batch is empty: allowed are 1 to 1000 operations");
+                "batch is empty; it must have between 1 and 1000 operations");
     }
 
     @Test

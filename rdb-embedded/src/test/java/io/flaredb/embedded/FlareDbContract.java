@@ -104,10 +104,10 @@ abstract class FlareDbContract {
 
         assertThatThrownBy(() -> db().raw().put(longestKey.next(), VALUE))
                 .isInstanceOf(InvalidRequestException.class)
-                .hasMessage("key is 4097 bytes: allowed are 1 to 4096");
+                .hasMessage("key is 4097 bytes; the maximum is 4096");
         assertThatThrownBy(() -> db().raw().put(KEY, longestValue.next()))
                 .isInstanceOf(InvalidRequestException.class)
-                .hasMessage("value is 4194305 bytes: allowed are at most 4194304");
+                .hasMessage("value is 4194305 bytes; the maximum is 4194304");
     }
 
     @Test
@@ -220,7 +220,7 @@ abstract class FlareDbContract {
         assertThat(db().cas().scan(KeyRange.ALL, 2_000)).hasSize(1_000);
         assertThatThrownBy(() -> db().cas().batch(operations))
                 .isInstanceOf(InvalidRequestException.class)
-                .hasMessage("batch has 1001 operations: allowed are 1 to 1000");
+                .hasMessage("batch has 1001 operations; the maximum is 1000");
     }
 
     @Test

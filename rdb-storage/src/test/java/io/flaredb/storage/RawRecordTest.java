@@ -93,26 +93,26 @@ final class RawRecordTest extends EngineTest {
     @Test
     void refusesAKeyOneByteTooLong() {
         Bytes key = Bytes.wrap(new byte[SizeLimits.MAX_KEY_BYTES + 1]);
-        assertRefused(new Command.RawPut(key, VALUE), "key is 4097 bytes: allowed are 1 to 4096");
-        assertRefused(new Command.RawDelete(key), "key is 4097 bytes: allowed are 1 to 4096");
+        assertRefused(new Command.RawPut(key, VALUE), "key is 4097 bytes; the maximum is 4096");
+        assertRefused(new Command.RawDelete(key), "key is 4097 bytes; the maximum is 4096");
         assertRefused(
                 new Command.CompareAndSwap(key, 0, VALUE),
-                "key is 4097 bytes: allowed are 1 to 4096");
+                "key is 4097 bytes; the maximum is 4096");
         assertRefused(
-                new Command.CompareAndDelete(key, 0), "key is 4097 bytes: allowed are 1 to 4096");
+                new Command.CompareAndDelete(key, 0), "key is 4097 bytes; the maximum is 4096");
     }
 
     @Test
     void refusesAnEmptyKey() {
         assertRefused(
                 new Command.RawPut(Bytes.EMPTY, VALUE),
-                "key is empty: allowed are 1 to 4096 bytes");
+                "key is empty; it must be between 1 and 4096 bytes");
     }
 
     @Test
     void refusesAValueOneByteTooLong() {
         Bytes value = Bytes.wrap(new byte[SizeLimits.MAX_VALUE_BYTES + 1]);
-        String problem = "value is 4194305 bytes: allowed are at most 4194304";
+        String problem = "value is 4194305 bytes; the maximum is 4194304";
         assertRefused(new Command.RawPut(KEY, value), problem);
         assertRefused(new Command.CompareAndSwap(KEY, 0, value), problem);
     }
@@ -122,7 +122,7 @@ final class RawRecordTest extends EngineTest {
         assertRefused(
                 new Command.RawPutAll(
                         List.of(new KeyValue(KEY, VALUE), new KeyValue(Bytes.EMPTY, VALUE))),
-                "key is empty: allowed are 1 to 4096 bytes");
+                "key is empty; it must be between 1 and 4096 bytes");
         assertThat(engine.get(KEY)).isNull();
     }
 

@@ -144,7 +144,7 @@ class UpdateTest extends RemoteTest {
 
         assertThatThrownBy(() -> db.cas().update(KEY, value -> tooLong))
                 .isInstanceOf(InvalidRequestException.class)
-                .hasMessage("value is 4194305 bytes: allowed are at most 4194304");
+                .hasMessage("value is 4194305 bytes; the maximum is 4194304");
     }
 
     @Test

@@ -78,7 +78,7 @@ public final class DiskErrors {
         return Map.of(
                 "LD_PRELOAD",
                 preload.toString(),
-                "FLAREDB_DISKERRORS_FOLDER",
+                "FLAREDB_DISKERRORS_DIR",
                 dataFolder.toString(),
                 "FLAREDB_DISKERRORS_CONTROL",
                 control.toString());

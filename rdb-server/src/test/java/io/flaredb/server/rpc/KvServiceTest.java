@@ -227,14 +227,14 @@ class KvServiceTest {
     @Test
     void refusesWhatBreaksALimitAndKeepsServing() {
         assertInvalid(
-                () -> put(ByteString.EMPTY, KEY), "key is empty: allowed are 1 to 4096 bytes");
+                () -> put(ByteString.EMPTY, KEY), "key is empty; it must be between 1 and 4096 bytes");
         assertInvalid(
                 () -> put(bytes("k".repeat(4_097)), KEY),
-                "key is 4097 bytes: allowed are 1 to 4096");
+                "key is 4097 bytes; the maximum is 4096");
         put(bytes("k".repeat(4_096)), KEY);
         assertInvalid(
                 () -> put(KEY, bytes("v".repeat((4 << 20) + 1))),
-                "value is 4194305 bytes: allowed are at most 4194304");
+                "value is 4194305 bytes; the maximum is 4194304");
         put(KEY, bytes("v".repeat(4 << 20)));
         assertThat(rawGet(KEY).getValue().size()).isEqualTo(4 << 20);
         assertInvalid(
