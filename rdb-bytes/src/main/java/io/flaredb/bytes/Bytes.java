@@ -9,8 +9,8 @@ import java.util.HexFormat;
 /**
  * An immutable byte string that represents a key or a value.
  *
- * <p>Instances are ordered the way the store orders keys: lexicographically by unsigned byte
- * value. This class is thread-safe.
+ * <p>Instances are ordered the way the store orders keys: lexicographically by unsigned byte value.
+ * This class is thread-safe.
  */
 public final class Bytes implements Comparable<Bytes> {
     /**

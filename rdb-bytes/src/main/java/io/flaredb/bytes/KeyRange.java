@@ -13,8 +13,8 @@ public record KeyRange(Bytes startInclusive, Bytes endExclusive) {
     public static final KeyRange ALL = new KeyRange(Bytes.EMPTY, Bytes.EMPTY);
 
     /**
-     * Returns the range of all keys that start with {@code prefix}, including the prefix itself.
-     * An empty prefix matches all keys.
+     * Returns the range of all keys that start with {@code prefix}, including the prefix itself. An
+     * empty prefix matches all keys.
      */
     public static KeyRange startingWith(Bytes prefix) {
         byte[] end = prefix.toByteArray();

@@ -5,16 +5,16 @@ import org.jspecify.annotations.Nullable;
 /**
  * Size limits for keys, values and batches.
  *
- * <p>The client validates a request before sending it, and the store validates it again on
- * arrival. Both use this class, so they report the same error messages.
+ * <p>The client validates a request before sending it, and the store validates it again on arrival.
+ * Both use this class, so they report the same error messages.
  */
 public final class SizeLimits {
     /** The maximum key size in bytes. */
     public static final int MAX_KEY_BYTES = 4 * 1024;
 
     /**
-     * The maximum size of a range bound in bytes. It is one more than the maximum key size, so
-     * that {@link Bytes#next()} of any key is a valid bound.
+     * The maximum size of a range bound in bytes. It is one more than the maximum key size, so that
+     * {@link Bytes#next()} of any key is a valid bound.
      */
     public static final int MAX_BOUND_BYTES = MAX_KEY_BYTES + 1;
 
@@ -64,7 +64,9 @@ public final class SizeLimits {
     /** Returns the error message for an invalid CAS batch size, or null if the size is valid. */
     public static @Nullable String casBatchProblem(int operations, long sizeBytes) {
         if (operations == 0) {
-            return "batch is empty; it must have between 1 and " + MAX_CAS_BATCH_OPERATIONS + " operations";
+            return "batch is empty; it must have between 1 and "
+                    + MAX_CAS_BATCH_OPERATIONS
+                    + " operations";
         }
         if (operations > MAX_CAS_BATCH_OPERATIONS) {
             return "batch has "

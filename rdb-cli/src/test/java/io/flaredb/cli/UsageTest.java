@@ -169,7 +169,8 @@ completion csh                         | unexpected argument 'csh'
     @Test
     void refusesKeysAndValuesBeyondTheLimits(@TempDir Path folder) throws IOException {
         Path large = Files.write(folder.resolve("large"), new byte[4 * 1024 * 1024 + 1]);
-        assertUsage(Run.flaredb("raw", "get", ""), "key is empty; it must be between 1 and 4096 bytes");
+        assertUsage(
+                Run.flaredb("raw", "get", ""), "key is empty; it must be between 1 and 4096 bytes");
         assertUsage(
                 Run.flaredb("cas", "get", "k".repeat(4097)),
                 "key is 4097 bytes; the maximum is 4096");

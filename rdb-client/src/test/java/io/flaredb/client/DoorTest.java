@@ -20,8 +20,7 @@ class DoorTest {
     private static final Bytes LONG_VALUE = Bytes.wrap(new byte[4 * 1024 * 1024 + 1]);
     private static final String KEY_EMPTY = "key is empty; it must be between 1 and 4096 bytes";
     private static final String KEY_TOO_LONG = "key is 4097 bytes; the maximum is 4096";
-    private static final String VALUE_TOO_LONG =
-            "value is 4194305 bytes; the maximum is 4194304";
+    private static final String VALUE_TOO_LONG = "value is 4194305 bytes; the maximum is 4194304";
 
     private final FlareDb db = FlareDb.connect("127.0.0.1:1");
 
@@ -65,8 +64,7 @@ class DoorTest {
             large.put(keys.get(i), Bytes.wrap(new byte[4 * 1024 * 1024]));
         }
         assertRefused(
-                () -> db.raw().batchGet(keys),
-                "batch has 10001 entries; the maximum is 10000");
+                () -> db.raw().batchGet(keys), "batch has 10001 entries; the maximum is 10000");
         assertRefused(
                 () -> db.raw().batchPut(large),
                 "batch has 20971530 bytes; the maximum is 16777216");
@@ -88,11 +86,9 @@ class DoorTest {
         assertRefused(
                 () -> db.cas().batch(List.of()),
                 "batch is empty; it must have between 1 and 1000 operations");
+        assertRefused(() -> db.cas().batch(many), "batch has 1001 operations; the maximum is 1000");
         assertRefused(
-                () -> db.cas().batch(many), "batch has 1001 operations; the maximum is 1000");
-        assertRefused(
-                () -> db.cas().batch(large),
-                "batch has 20971530 bytes; the maximum is 16777216");
+                () -> db.cas().batch(large), "batch has 20971530 bytes; the maximum is 16777216");
         assertRefused(
                 () -> db.cas().batch(List.of(swap, CasOperation.delete(KEY, 7))),
                 "batch has key \"k\" twice: allowed is one operation for each key");

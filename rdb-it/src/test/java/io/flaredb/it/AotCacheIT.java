@@ -14,77 +14,82 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The JVM's cache of loaded classes, which the build makes and commands and servers start from. */
+/**
+ * Tests that commands and servers use the JVM's ahead-of-time class cache that the build creates.
+ */
 class AotCacheIT {
     private static final Path CACHE = Installation.root().resolve("rdb-cli/target/flaredb.aot");
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void commandsTakeTheirClassesFromTheBuildsCache() throws Exception {
-        Path classes = folder.resolve("classes.log");
+    void commandsLoadClassesFromTheCache() throws Exception {
+        Path classes = directory.resolve("classes.log");
         Finished version = run("-Xlog:class+load:file=" + classes);
 
         assertThat(version.stderr()).isEmpty();
-        assertThat(Files.readAllLines(classes)).anyMatch(AotCacheIT::isOursAndCached);
+        assertThat(Files.readAllLines(classes)).anyMatch(AotCacheIT::isCachedFlareDbClass);
     }
 
     @Test
-    void serversTakeTheirClassesFromTheBuildsCache() throws Exception {
-        Path classes = folder.resolve("classes.log");
+    void serversLoadClassesFromTheCache() throws Exception {
+        Path classes = directory.resolve("classes.log");
         try (FlareProcess server =
                 start(
                         "-Xlog:class+load:file=" + classes,
                         "pd",
                         "--addr=127.0.0.1:0",
-                        "--data-dir=" + folder.resolve("pd"))) {
+                        "--data-dir=" + directory.resolve("pd"))) {
             server.awaitReady();
             assertThat(server.terminate().stderr()).isEmpty();
         }
-        assertThat(Files.readAllLines(classes)).anyMatch(AotCacheIT::isOursAndCached);
+        assertThat(Files.readAllLines(classes)).anyMatch(AotCacheIT::isCachedFlareDbClass);
     }
 
-    private static boolean isOursAndCached(String line) {
+    private static boolean isCachedFlareDbClass(String line) {
         return line.contains(" io.flaredb.") && line.contains("shared objects file");
     }
 
     @Test
-    void aCacheThatDoesNotFitIsNothingToTell() {
+    void ignoresIncompatibleCacheSilently() {
         assertThat(run("-XX:+UseCompactObjectHeaders").stderr()).isEmpty();
     }
 
     @Test
-    void commandsStartWithAnotherCollectorToo() {
+    void startsWithADifferentGarbageCollector() {
         run("-XX:+UseParallelGC");
     }
 
     @Test
-    void aDamagedCacheIsLeftAside() throws Exception {
-        Path damaged = folder.resolve("damaged.aot");
-        Files.copy(CACHE, damaged);
-        try (RandomAccessFile file = new RandomAccessFile(damaged.toFile(), "rw")) {
+    void ignoresCorruptCache() throws Exception {
+        Path corrupt = directory.resolve("corrupt.aot");
+        Files.copy(CACHE, corrupt);
+        try (RandomAccessFile file = new RandomAccessFile(corrupt.toFile(), "rw")) {
             byte[] bytes = new byte[20 * 1024];
-            for (long at = 1 << 20; at + bytes.length < file.length(); at += 4 << 20) {
-                file.seek(at);
+            for (long offset = 1 << 20; offset + bytes.length < file.length(); offset += 4 << 20) {
+                file.seek(offset);
                 file.readFully(bytes);
                 for (int i = 0; i < bytes.length; i++) {
                     bytes[i] ^= 0x55;
                 }
-                file.seek(at);
+                file.seek(offset);
                 file.write(bytes);
             }
         }
-        run("-XX:AOTCache=" + damaged);
+        run("-XX:AOTCache=" + corrupt);
     }
 
-    /** Runs a command, which must succeed. */
+    /** Runs {@code flaredb --version} and asserts that it succeeds. */
     private static Finished run(String javaOption) {
         Finished version = start(javaOption, "--version").awaitExit();
         assertThat(version.exitCode()).as(version.toString()).isZero();
         return version;
     }
 
-    /** With the script's flags and this one, not those that all other tests add. */
+    /**
+     * Starts {@code flaredb} with the launcher's JVM options plus this one, omitting the usual test
+     * options.
+     */
     private static FlareProcess start(String javaOption, String... arguments) {
         List<String> command = new ArrayList<>(List.of("env", "FLAREDB_JAVA_OPTS=" + javaOption));
         command.addAll(Installation.flaredb(arguments));

@@ -31,8 +31,8 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Requests that break a rule, as typed by a person, made by a program, and sent by a foreign
- * client.
+ * Tests that invalid requests are rejected, whether they come from the CLI, the Java client or a
+ * plain gRPC client.
  */
 class BadRequestIT {
     private static final String LONGEST_KEY = "k".repeat(4 * 1024);
@@ -45,8 +45,8 @@ class BadRequestIT {
     private static FlareDb db;
 
     @BeforeAll
-    static void start(@TempDir Path folder) {
-        cluster = Cluster.started(folder);
+    static void start(@TempDir Path directory) {
+        cluster = Cluster.started(directory);
         db = FlareDb.connect(cluster.pdAddress());
         db.raw().put(Bytes.utf8("untouched"), Bytes.utf8("value"));
     }
@@ -58,65 +58,65 @@ class BadRequestIT {
     }
 
     @AfterEach
-    void stillServes() {
+    void assertClusterStillServes() {
         assertThat(cluster.pd().isAlive()).isTrue();
         assertThat(cluster.server().isAlive()).isTrue();
         assertThat(db.raw().get(Bytes.utf8("untouched"))).contains(Bytes.utf8("value"));
         assertThat(db.tso().next()).isPositive();
     }
 
-    static Stream<Arguments> refusedRequests() {
+    static Stream<Arguments> invalidCommands() {
         return Stream.of(
-                refused("key is empty", "raw", "put", "", "v"),
-                refused("key is empty", "raw", "get", ""),
-                refused("key is empty", "cas", "put", "", "v", "--expect", "0"),
-                refused("4096", "raw", "put", LONGEST_KEY + "k", "v"),
-                refused("4096", "raw", "get", LONGEST_KEY + "k"),
-                refused("4096", "cas", "delete", LONGEST_KEY + "k", "--expect", "0"),
-                refused("seven", "cas", "put", "k", "v", "--expect", "seven"),
-                refused("-1", "cas", "put", "k", "v", "--expect=-1"),
-                refused(
+                invalid("key is empty", "raw", "put", "", "v"),
+                invalid("key is empty", "raw", "get", ""),
+                invalid("key is empty", "cas", "put", "", "v", "--expect", "0"),
+                invalid("4096", "raw", "put", LONGEST_KEY + "k", "v"),
+                invalid("4096", "raw", "get", LONGEST_KEY + "k"),
+                invalid("4096", "cas", "delete", LONGEST_KEY + "k", "--expect", "0"),
+                invalid("seven", "cas", "put", "k", "v", "--expect", "seven"),
+                invalid("-1", "cas", "put", "k", "v", "--expect=-1"),
+                invalid(
                         "18446744073709551616",
                         "cas",
                         "delete",
                         "k",
                         "--expect",
                         "18446744073709551616"),
-                refused("--colour", "raw", "get", "k", "--colour"),
-                refused("frobnicate", "frobnicate"),
-                refused("many", "tso", "--count", "many"),
-                refused("soon", "raw", "get", "k", "--timeout", "soon"),
-                refused("nowhere", "raw", "get", "k", "--pd", "nowhere"),
-                refused("127.0.0.1:99999", "raw", "get", "k", "--pd", "127.0.0.1:99999"),
-                refused("hex", "raw", "get", "zz", "--encoding", "hex"));
+                invalid("--colour", "raw", "get", "k", "--colour"),
+                invalid("frobnicate", "frobnicate"),
+                invalid("many", "tso", "--count", "many"),
+                invalid("soon", "raw", "get", "k", "--timeout", "soon"),
+                invalid("nowhere", "raw", "get", "k", "--pd", "nowhere"),
+                invalid("127.0.0.1:99999", "raw", "get", "k", "--pd", "127.0.0.1:99999"),
+                invalid("hex", "raw", "get", "zz", "--encoding", "hex"));
     }
 
-    private static Arguments refused(String named, String... command) {
-        return Arguments.of(named, command);
+    private static Arguments invalid(String expectedText, String... command) {
+        return Arguments.of(expectedText, command);
     }
 
     @ParameterizedTest
-    @MethodSource("refusedRequests")
-    void isRefusedWithALineThatNamesWhatIsWrong(String named, String[] command) {
+    @MethodSource("invalidCommands")
+    void cliRejectsInvalidArgumentAndNamesIt(String expectedText, String[] command) {
         Finished finished = cluster.cli().run(command);
 
         assertThat(finished.exitCode()).as(finished.toString()).isEqualTo(2);
         assertThat(finished.stderr())
-                .contains(named)
+                .contains(expectedText)
                 .startsWith("flaredb: ")
                 .doesNotContain("\tat ");
         assertThat(finished.stdout()).isEmpty();
     }
 
     @Test
-    void takesTheLongestKey() {
+    void acceptsKeyOfMaximumSize() {
         Finished put = cluster.cli().run("cas", "put", LONGEST_KEY, "v", "--expect", "0");
 
         assertThat(put.exitCode()).as(put.toString()).isZero();
     }
 
     @Test
-    void clientRefusesAValueOverItsLimitAndTakesTheLargest() {
+    void clientRejectsOversizedValueAndAcceptsMaximumSize() {
         Bytes key = Bytes.utf8("large");
         Bytes largest = Bytes.wrap(new byte[LARGEST_VALUE_BYTES]);
 
@@ -129,10 +129,12 @@ class BadRequestIT {
         assertThat(db.raw().get(key)).contains(largest);
     }
 
-    /** The door itself: what a client in another language would meet. */
+    /**
+     * Bypasses the Java client to test the store's own validation, as a third-party client would.
+     */
     @ParameterizedTest
     @ValueSource(ints = {0, 4 * 1024 + 1})
-    void storeRefusesAKeyOfWrongSize(int sizeBytes) {
+    void storeRejectsEmptyOrOversizedKey(int sizeBytes) {
         ByteString key = ByteString.copyFrom(new byte[sizeBytes]);
         RawGetRequest get =
                 RawGetRequest.newBuilder().setContext(FirstRegion.context(db)).setKey(key).build();
@@ -142,24 +144,24 @@ class BadRequestIT {
                         .setKey(key)
                         .build();
 
-        assertRefused("key", stub -> stub.rawPut(rawPut(key, ByteString.EMPTY)));
-        assertRefused("key", stub -> stub.rawGet(get));
-        assertRefused("key", stub -> stub.compareAndSwap(swap));
+        assertRejected("key", stub -> stub.rawPut(rawPut(key, ByteString.EMPTY)));
+        assertRejected("key", stub -> stub.rawGet(get));
+        assertRejected("key", stub -> stub.compareAndSwap(swap));
     }
 
     @Test
-    void storeRefusesAValueOverItsLimit() {
+    void storeRejectsOversizedValue() {
         ByteString key = ByteString.copyFromUtf8("large over the wire");
         ByteString value = ByteString.copyFrom(new byte[LARGEST_VALUE_BYTES + 1]);
 
-        assertRefused("value", stub -> stub.rawPut(rawPut(key, value)));
+        assertRejected("value", stub -> stub.rawPut(rawPut(key, value)));
 
         assertThat(db.raw().get(Bytes.utf8("large over the wire"))).isEmpty();
     }
 
-    /** A message that is far too large must be refused before it fills the store's memory. */
+    /** An oversized message must be rejected before it can exhaust the store's memory. */
     @Test
-    void storeRefusesAMessageOverItsLimit() {
+    void storeRejectsOversizedMessage() {
         ByteString key = ByteString.copyFromUtf8("huge over the wire");
         ByteString value = ByteString.copyFrom(new byte[64 * 1024 * 1024]);
 
@@ -177,11 +179,13 @@ class BadRequestIT {
                 .build();
     }
 
-    private static void assertRefused(String named, KvCall call) {
+    private static void assertRejected(String expectedText, KvCall call) {
         Status status = statusOf(call);
 
         assertThat(status.getCode()).isEqualTo(Status.Code.INVALID_ARGUMENT);
-        assertThat(status.getDescription()).contains(named).contains("allowed");
+        assertThat(status.getDescription())
+                .contains(expectedText)
+                .containsAnyOf("must be between", "the maximum is");
     }
 
     private static Status statusOf(KvCall call) {
@@ -198,7 +202,7 @@ class BadRequestIT {
         }
     }
 
-    /** One request by hand. */
+    /** A direct gRPC call. */
     private interface KvCall {
         void send(FlareKvGrpc.FlareKvBlockingStub stub);
     }

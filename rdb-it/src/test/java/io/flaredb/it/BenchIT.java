@@ -22,10 +22,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/**
- * {@code flaredb bench} from end to end, as short as it can be: that it works, not how fast
- * anything is.
- */
+/** End-to-end smoke tests of {@code flaredb bench}. They make no assertions about performance. */
 class BenchIT {
     private static final List<String> WORKLOADS =
             List.of("put", "get", "get-stale", "cas", "cas-contended", "scan", "mixed", "tso");
@@ -33,7 +30,7 @@ class BenchIT {
     @SuppressWarnings("NullAway.Init")
     private static FlareProcess dev;
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @BeforeAll
     static void start(@TempDir Path data) {
@@ -55,8 +52,8 @@ class BenchIT {
 
     @Test
     void runsEachWorkloadAndReportsIt() throws Exception {
-        Path json = folder.resolve("bench.json");
-        Path plot = folder.resolve("bench.png");
+        Path json = directory.resolve("bench.json");
+        Path plot = directory.resolve("bench.png");
         Finished bench =
                 cli().run(
                                 "bench",
@@ -91,9 +88,9 @@ class BenchIT {
     }
 
     @Test
-    void drawsWithoutADisplayAndReportsWhatCanBeWritten() throws Exception {
-        Path unwritable = Files.createDirectories(folder.resolve("gone")).resolve("bench.json");
-        Path plot = folder.resolve("bench.png");
+    void plotsWithoutDisplayEvenIfJsonReportCannotBeWritten() throws Exception {
+        Path unwritable = Files.createDirectories(directory.resolve("gone")).resolve("bench.json");
+        Path plot = directory.resolve("bench.png");
         try (FlareProcess bench =
                 FlareProcess.start(
                         Installation.flaredb(
@@ -143,8 +140,8 @@ class BenchIT {
     }
 
     @Test
-    void measuresTheCeilingsAndTheClusterUnderThem() {
-        Finished ceilings =
+    void measuresBaselinesAndComparesTheCluster() {
+        Finished baselines =
                 cli().run(
                                 "bench",
                                 "ceilings",
@@ -152,11 +149,11 @@ class BenchIT {
                                 "--seconds=1",
                                 "--warm-up=100ms",
                                 "--warm-up-limit=100ms",
-                                "--dir=" + folder,
+                                "--dir=" + directory,
                                 "--cluster");
 
-        assertThat(ceilings.exitCode()).as(ceilings.toString()).isZero();
-        assertThat(ceilings.stdout())
+        assertThat(baselines.exitCode()).as(baselines.toString()).isZero();
+        assertThat(baselines.stdout())
                 .contains("RocksDB, one sync")
                 .contains("gRPC unary echo")
                 .contains("cas ")
@@ -165,28 +162,28 @@ class BenchIT {
     }
 
     @Test
-    void leavesNothingBehindWhenToldToEnd() throws Exception {
-        try (FlareProcess ceilings =
-                FlareProcess.flaredb("bench", "ceilings", "--in-flight=8", "--dir=" + folder)) {
-            await().atMost(FlareProcess.DEADLINE).until(() -> holdsAFileSomewhere(folder));
-            ceilings.terminate();
+    void deletesTemporaryFilesOnSigterm() throws Exception {
+        try (FlareProcess baselines =
+                FlareProcess.flaredb("bench", "ceilings", "--in-flight=8", "--dir=" + directory)) {
+            await().atMost(FlareProcess.DEADLINE).until(() -> containsAnyFile(directory));
+            baselines.terminate();
         }
-        assertThat(folder).isEmptyDirectory();
+        assertThat(directory).isEmptyDirectory();
     }
 
-    private static boolean holdsAFileSomewhere(Path folder) throws IOException {
-        try (Stream<Path> tree = Files.walk(folder)) {
+    private static boolean containsAnyFile(Path directory) throws IOException {
+        try (Stream<Path> tree = Files.walk(directory)) {
             return tree.anyMatch(Files::isRegularFile);
         }
     }
 
     @Test
-    void endsWithOneWhereOperationsFailAndReportsThem() {
+    void reportsFailedOperationsAndExitsWithCodeOne() {
         try (FlareProcess bench =
                 cli().start(
                                 "bench",
                                 "run",
-                                "--workload=cas-contended", // whose keys need not be written first
+                                "--workload=cas-contended", // needs no preloaded keys
                                 "--in-flight=2",
                                 "--runs=2",
                                 "--seconds=1",
@@ -213,8 +210,8 @@ class BenchIT {
     }
 
     @Test
-    void reportsWhatItHasMeasuredWhenToldToEnd() throws Exception {
-        Path json = folder.resolve("bench.json");
+    void reportsPartialResultsOnSigterm() throws Exception {
+        Path json = directory.resolve("bench.json");
         try (FlareProcess bench =
                 cli().start(
                                 "bench",
@@ -228,7 +225,7 @@ class BenchIT {
                                 "--keys=10",
                                 "--json=" + json,
                                 "--progress")) {
-            bench.awaitWord("get: preparing"); // the put is measured
+            bench.awaitWord("get: preparing"); // the put workload has finished
             Finished finished = bench.terminate();
 
             assertThat(finished.exitCode()).as(finished.toString()).isEqualTo(143);
@@ -239,7 +236,7 @@ class BenchIT {
     }
 
     @Test
-    void saysAtOnceThatNobodyAnswers() {
+    void failsFastWhenClusterIsUnreachable() {
         Finished bench = new Cli("127.0.0.1:1").run("bench", "run", "--timeout=500ms");
 
         assertThat(bench.exitCode()).as(bench.toString()).isEqualTo(5);

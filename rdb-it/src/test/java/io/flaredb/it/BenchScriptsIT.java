@@ -1,13 +1,12 @@
 package io.flaredb.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
-
 import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import io.flaredb.it.fault.Needs;
-import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.Installation;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -20,13 +19,13 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The scripts that put load on FlareDB, as short as they can be: that they work. */
+/** Smoke tests of the benchmark scripts. */
 class BenchScriptsIT {
     private static final Path ROOT = Installation.root();
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
-    /** E scans and inserts, F reads, updates and does both to the same record. */
+    /** YCSB workload E covers scans and inserts. Workload F covers reads and read-modify-writes. */
     @ParameterizedTest
     @ValueSource(strings = {"raw", "cas"})
     void runsYcsb(String binding) {
@@ -45,7 +44,7 @@ class BenchScriptsIT {
                         "--threads",
                         "4",
                         "--out",
-                        folder.resolve("ycsb").toString());
+                        directory.resolve("ycsb").toString());
 
         assertThat(ycsb.exitCode()).as(ycsb.toString()).isZero();
         assertThat(ycsb.stdout().lines())
@@ -56,7 +55,7 @@ class BenchScriptsIT {
     }
 
     @Test
-    void ycsbSaysAtOnceThatNobodyAnswers() {
+    void ycsbFailsFastWhenClusterIsUnreachable() {
         Finished ycsb =
                 run(
                         "scripts/ycsb.sh",
@@ -64,7 +63,7 @@ class BenchScriptsIT {
                         "--pd",
                         "127.0.0.1:1",
                         "--out",
-                        folder.resolve("ycsb").toString());
+                        directory.resolve("ycsb").toString());
 
         assertThat(ycsb.exitCode()).as(ycsb.toString()).isEqualTo(1);
         assertThat(ycsb.stderr()).endsWith("ycsb: no cluster answers at 127.0.0.1:1");
@@ -73,11 +72,11 @@ class BenchScriptsIT {
 
     @Test
     @Tag("full")
-    void comparesFlareDb() throws Exception {
+    void runsComparisonBenchmarkAgainstFlareDb() throws Exception {
         if (!Files.exists(ROOT.resolve("tools/compare/target/rdb-compare.jar"))) {
             Needs.missing("tools/compare; build it with -Pcompare");
         }
-        Path report = folder.resolve("report");
+        Path report = directory.resolve("report");
 
         Finished compare =
                 run(
@@ -88,7 +87,8 @@ class BenchScriptsIT {
                         "--regions=4",
                         "--workloads=put,cas",
                         "--report=" + report,
-                        "--data=" + ROOT.resolve("rdb-it/target")); // on a disk, as it wants it
+                        "--data="
+                                + ROOT.resolve("rdb-it/target")); // the script requires a real disk
 
         assertThat(compare.exitCode()).as(compare.toString()).isZero();
         JsonObject json =

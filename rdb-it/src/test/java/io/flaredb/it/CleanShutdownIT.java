@@ -23,22 +23,25 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** SIGTERM: what was accepted is finished, the rest is refused, and nothing stays behind. */
+/**
+ * Tests graceful shutdown on SIGTERM: accepted requests complete, new requests are rejected, and no
+ * temporary files remain.
+ */
 class CleanShutdownIT {
     private static final int WRITES = 300;
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void finishesWhatItAcceptedAndLeavesNothingBehind() throws Exception {
-        Path temporary = Files.createDirectory(folder.resolve("tmp"));
+    void completesAcceptedWritesAndDeletesTemporaryFiles() throws Exception {
+        Path temporary = Files.createDirectory(directory.resolve("tmp"));
         Map<String, String> environment =
                 Map.of(
                         "FLAREDB_JAVA_OPTS",
                         "-Djava.io.tmpdir=" + temporary,
                         "FLAREDB_LOG_LEVEL",
                         "info");
-        try (Cluster cluster = new Cluster(folder, environment).start();
+        try (Cluster cluster = new Cluster(directory, environment).start();
                 FlareDb db =
                         FlareDb.connect(
                                 cluster.pdAddress(),
@@ -47,18 +50,18 @@ class CleanShutdownIT {
             try (load) {
                 for (int round = 0; round < 2; round++) {
                     load.awaitWrites(WRITES);
-                    try (HealthWatch ofServer = new HealthWatch(cluster.serverAddress());
-                            HealthWatch ofPd = new HealthWatch(cluster.pdAddress())) {
-                        Finished server = cluster.terminateServer(); // under load
+                    try (HealthWatch serverHealth = new HealthWatch(cluster.serverAddress());
+                            HealthWatch pdHealth = new HealthWatch(cluster.pdAddress())) {
+                        Finished server = cluster.terminateServer(); // while the load is running
                         load.hold();
                         Finished pd = cluster.terminatePd();
 
-                        assertEndedWell(server);
-                        assertEndedWell(pd);
+                        assertCleanExit(server);
+                        assertCleanExit(pd);
                         assertThat(server.stderr()).contains("stopped");
                         assertThat(pd.stderr()).contains("stopped");
-                        ofServer.assertEndedAsNotServing();
-                        ofPd.assertEndedAsNotServing();
+                        serverHealth.assertEndedAsNotServing();
+                        pdHealth.assertEndedAsNotServing();
                     }
                     assertThat(temporary).isEmptyDirectory();
                     cluster.start();
@@ -71,8 +74,8 @@ class CleanShutdownIT {
     }
 
     @Test
-    void aServerThatStillWaitsForOthersEndsWell() {
-        String pdData = folder.resolve("pd").toString();
+    void serverExitsCleanlyWhileWaitingForBootstrap() {
+        String pdData = directory.resolve("pd").toString();
         try (FlareProcess pd =
                 FlareProcess.flaredb("pd", "--data-dir", pdData, "--addr", "127.0.0.1:0")) {
             String pdAddress = pd.awaitReady().after("ready:");
@@ -80,7 +83,7 @@ class CleanShutdownIT {
                     FlareProcess.flaredb(
                             "server",
                             "--data-dir",
-                            folder.resolve("server").toString(),
+                            directory.resolve("server").toString(),
                             "--addr",
                             "127.0.0.1:0",
                             "--pd",
@@ -89,17 +92,20 @@ class CleanShutdownIT {
                             "3")) {
                 server.awaitWord("waiting for 2 more stores");
 
-                assertEndedWell(server.terminate());
+                assertCleanExit(server.terminate());
             }
         }
     }
 
-    private static void assertEndedWell(Finished process) {
+    private static void assertCleanExit(Finished process) {
         assertThat(process.exitCode()).as(process.toString()).isZero();
         assertThat(process.stderr()).doesNotContain("\tat ").doesNotContain("ERROR");
     }
 
-    /** What a monitor keeps open to a process, which serves. */
+    /**
+     * An open gRPC health watch stream, like that of a monitoring system. The process must be
+     * serving initially.
+     */
     private static final class HealthWatch implements AutoCloseable {
         private final ManagedChannel channel;
         private final Iterator<HealthCheckResponse> updates;

@@ -23,52 +23,53 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Ends PD and store again and again while they are written to, starts them anew, and compares what
- * they hold with what they had acknowledged.
+ * Repeatedly crashes and restarts the PD and the store under load, and verifies that all
+ * acknowledged writes survive.
  *
- * <p>{@code scripts/crash-loop.sh} runs the long form. The seed decides who is ended, when and how;
- * a round's line shows it. The threads' timing is not in the seed.
+ * <p>{@code scripts/crash-loop.sh} runs the long version. The seed determines which process
+ * crashes, when and how, and each round prints these choices. The seed does not determine thread
+ * scheduling.
  */
 class CrashLoopIT {
     private static final int KILLS = Integer.getInteger("flaredb.it.kills", 3);
     private static final int POWER_LOSSES = Integer.getInteger("flaredb.it.powerLosses", 2);
     private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
 
-    /** Short, so that operations caught by a crash end soon. */
+    /** Short, so that operations interrupted by a crash fail quickly. */
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(3);
 
-    private static final int MOST_WRITES_OF_A_ROUND = 2_000;
+    private static final int MAX_WRITES_PER_ROUND = 2_000;
 
-    /** Which fault a round brings. */
+    /** The fault that a round injects. */
     private enum Fault {
         KILL_PD,
         KILL_STORE,
         KILL_BOTH,
-        /** Both lose their unsynced bytes. */
+        /** Both processes lose all unsynced data. */
         POWER_LOSS,
-        /** Both lose part of their unsynced bytes. */
+        /** Both processes lose part of their unsynced data. */
         TORN_POWER_LOSS,
-        /** Both lose their unsynced bytes, and again while they start anew. */
+        /** Both processes lose all unsynced data, then lose power again during recovery. */
         DOUBLE_POWER_LOSS
     }
 
-    private static final List<Fault> KILL =
+    private static final List<Fault> KILL_FAULTS =
             List.of(Fault.KILL_BOTH, Fault.KILL_STORE, Fault.KILL_PD);
-    private static final List<Fault> POWER =
+    private static final List<Fault> POWER_FAULTS =
             List.of(Fault.POWER_LOSS, Fault.DOUBLE_POWER_LOSS, Fault.TORN_POWER_LOSS);
 
-    /** A start on existing data has about so many syncs in each process. */
-    private static final int SYNCS_OF_A_START = 10;
+    /** The approximate number of syncs that each process performs during a restart. */
+    private static final int SYNCS_PER_RESTART = 10;
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private final Random random = new Random(SEED);
 
     @Test
     void losesNoAcknowledgedWriteAndRepeatsNoTimestamp() throws Exception {
-        say("seed=%d kills=%d power-losses=%d".formatted(SEED, KILLS, POWER_LOSSES));
-        SyncWatch watch = SyncWatch.compile(folder);
-        try (Cluster cluster = new Cluster(folder, watch.environment()).start();
+        log("seed=%d kills=%d power-losses=%d".formatted(SEED, KILLS, POWER_LOSSES));
+        SyncWatch watch = SyncWatch.compile(directory);
+        try (Cluster cluster = new Cluster(directory, watch.environment()).start();
                 FlareDb db =
                         FlareDb.connect(
                                 cluster.pdAddress(),
@@ -81,7 +82,7 @@ class CrashLoopIT {
                     assertThat(load.findings().all()).isEmpty();
                 }
             }
-            say(load.findings().summary() + " seed=" + SEED);
+            log(load.findings().summary() + " seed=" + SEED);
             assertThat(load.findings().all()).isEmpty();
         }
     }
@@ -89,10 +90,10 @@ class CrashLoopIT {
     private List<Fault> shuffledFaults() {
         List<Fault> faults = new ArrayList<>();
         for (int i = 0; i < KILLS; i++) {
-            faults.add(KILL.get(i % KILL.size()));
+            faults.add(KILL_FAULTS.get(i % KILL_FAULTS.size()));
         }
         for (int i = 0; i < POWER_LOSSES; i++) {
-            faults.add(POWER.get(i % POWER.size()));
+            faults.add(POWER_FAULTS.get(i % POWER_FAULTS.size()));
         }
         Collections.shuffle(faults, random);
         return faults;
@@ -101,20 +102,20 @@ class CrashLoopIT {
     private void round(int round, Fault fault, Cluster cluster, SyncWatch watch, Load load)
             throws IOException, InterruptedException {
         Findings findings = load.findings();
-        load.awaitWrites(1 + random.nextInt(MOST_WRITES_OF_A_ROUND));
-        String damage = strike(fault, cluster, watch);
+        load.awaitWrites(1 + random.nextInt(MAX_WRITES_PER_ROUND));
+        String lost = inject(fault, cluster, watch);
         load.hold();
         cluster.start();
-        long timestamps = findings.timestampsGiven(); // those of before count no more
+        long timestamps = findings.timestampsGiven(); // baseline after the restart
         load.check(fault != Fault.KILL_PD);
         load.release();
         await("timestamps after round " + round)
                 .atMost(FlareProcess.DEADLINE)
                 .until(() -> findings.timestampsGiven() > timestamps);
-        say("round %d: %s%s; %s".formatted(round, fault, damage, findings.summary()));
+        log("round %d: %s%s; %s".formatted(round, fault, lost, findings.summary()));
     }
 
-    /** Either may be the first, so that the other one is seen alone for a moment. */
+    /** Kills the processes in random order, so that either one can briefly outlive the other. */
     private void killBoth(Cluster cluster) {
         if (random.nextBoolean()) {
             cluster.killPd();
@@ -125,7 +126,7 @@ class CrashLoopIT {
         }
     }
 
-    private String strike(Fault fault, Cluster cluster, SyncWatch watch) throws IOException {
+    private String inject(Fault fault, Cluster cluster, SyncWatch watch) throws IOException {
         return switch (fault) {
             case KILL_PD -> {
                 cluster.killPd();
@@ -141,32 +142,32 @@ class CrashLoopIT {
             }
             case POWER_LOSS -> {
                 killBoth(cluster);
-                yield " " + cut(PowerLoss.CLEAN, cluster, watch);
+                yield " " + losePower(PowerLoss.CLEAN, cluster, watch);
             }
             case TORN_POWER_LOSS -> {
                 killBoth(cluster);
-                yield " " + cut(PowerLoss.TORN, cluster, watch);
+                yield " " + losePower(PowerLoss.TORN, cluster, watch);
             }
             case DOUBLE_POWER_LOSS -> {
                 killBoth(cluster);
-                String first = cut(PowerLoss.CLEAN, cluster, watch);
-                int sync = 1 + random.nextInt(SYNCS_OF_A_START);
+                String first = losePower(PowerLoss.CLEAN, cluster, watch);
+                int sync = 1 + random.nextInt(SYNCS_PER_RESTART);
                 cluster.startAndKill(watch.environmentKillingAt(sync));
-                yield " %s, then at sync %d of the start %s"
-                        .formatted(first, sync, cut(PowerLoss.CLEAN, cluster, watch));
+                yield " %s, then at sync %d of the restart %s"
+                        .formatted(first, sync, losePower(PowerLoss.CLEAN, cluster, watch));
             }
         };
     }
 
-    private String cut(PowerLoss loss, Cluster cluster, SyncWatch watch) throws IOException {
-        Damage damage =
+    private String losePower(PowerLoss loss, Cluster cluster, SyncWatch watch) throws IOException {
+        Damage lost =
                 loss.strike(cluster.pdData(), watch, random)
                         .plus(loss.strike(cluster.serverData(), watch, random));
-        return "%d bytes of %d files gone".formatted(damage.bytes(), damage.files());
+        return "%d bytes lost in %d files".formatted(lost.bytes(), lost.files());
     }
 
-    @SuppressWarnings("SystemOut") // the run's record, for the person who started it
-    private static void say(String line) {
+    @SuppressWarnings("SystemOut") // progress output
+    private static void log(String line) {
         System.out.println("crash-loop: " + line);
     }
 }

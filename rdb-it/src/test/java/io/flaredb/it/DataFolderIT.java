@@ -33,17 +33,18 @@ import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 
 /**
- * Data folders that a process must not touch: it says so in one line and ends, and they stay whole.
+ * Tests that a process rejects an unusable data directory: it prints a one-line error, exits and
+ * leaves the data intact.
  */
 class DataFolderIT {
     @SuppressWarnings("NullAway.Init")
     private static Cluster cluster;
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @BeforeAll
-    static void start(@TempDir Path clusterFolder) {
-        cluster = Cluster.started(clusterFolder);
+    static void start(@TempDir Path clusterDirectory) {
+        cluster = Cluster.started(clusterDirectory);
         assertThat(cluster.cli().run("raw", "put", "k", "v").exitCode()).isZero();
     }
 
@@ -52,16 +53,16 @@ class DataFolderIT {
         cluster.close();
     }
 
-    private static void assertUnharmed() {
+    private static void assertDataIntact() {
         cluster.start();
         assertThat(cluster.cli().run("raw", "get", "k").stdout()).isEqualTo("v");
     }
 
     @Test
-    void isNotOpenedWhereRocksDbsCodeCannotBeUnpacked() throws IOException {
-        Path noFolder = Files.createFile(folder.resolve("file"));
-        Path data = folder.resolve("data");
-        String options = "-Djava.library.path=%1$s -Djava.io.tmpdir=%1$s".formatted(noFolder);
+    void reportsNativeLibraryThatCannotBeExtracted() throws IOException {
+        Path notADirectory = Files.createFile(directory.resolve("file"));
+        Path data = directory.resolve("data");
+        String options = "-Djava.library.path=%1$s -Djava.io.tmpdir=%1$s".formatted(notADirectory);
         Finished pd =
                 FlareProcess.start(
                                 Installation.flaredb(
@@ -74,7 +75,7 @@ class DataFolderIT {
                                         "FLAREDB_JAVA_OPTS",
                                         options,
                                         "ROCKSDB_SHAREDLIB_DIR",
-                                        noFolder.toString()))
+                                        notADirectory.toString()))
                         .awaitExit();
 
         assertThat(pd.exitCode()).as(pd.toString()).isEqualTo(1);
@@ -84,39 +85,39 @@ class DataFolderIT {
     }
 
     @Test
-    void ofAnotherProcessIsRefused() {
-        assertRefused(
+    void rejectsDirectoryInUseByAnotherProcess() {
+        assertRejected(
                 server(cluster.serverData(), cluster.pdAddress()), "in use", cluster.serverData());
-        assertRefused(pd(cluster.pdData()), "in use", cluster.pdData());
+        assertRejected(pd(cluster.pdData()), "in use", cluster.pdData());
 
-        assertUnharmed();
+        assertDataIntact();
     }
 
     @Test
-    void ofAnotherClusterIsRefused() {
-        try (FlareProcess otherPd = pd(folder)) {
+    void rejectsDirectoryOfAnotherCluster() {
+        try (FlareProcess otherPd = pd(directory)) {
             ReadyLine other = otherPd.awaitReady();
             cluster.killServer();
 
-            Finished stray = server(cluster.serverData(), other.after("ready:")).awaitExit();
+            Finished rejected = server(cluster.serverData(), other.after("ready:")).awaitExit();
 
-            assertThat(stray.exitCode()).as(stray.toString()).isEqualTo(1);
-            assertThat(stray.complaint())
+            assertThat(rejected.exitCode()).as(rejected.toString()).isEqualTo(1);
+            assertThat(rejected.complaint())
                     .contains(other.after("ready:"))
                     .contains("cluster " + other.after("cluster"))
                     .contains("belongs to cluster " + cluster.pd().awaitReady().after("cluster"));
-            assertThat(stray.stdout()).isEmpty();
+            assertThat(rejected.stdout()).isEmpty();
             Finished stores = new Cli(other.after("ready:")).run("-o", "json", "store", "list");
             assertThat(stores.exitCode()).as(stores.toString()).isZero();
             assertThat(stores.stdout()).doesNotContain("127.0.0.1");
         }
-        assertUnharmed();
+        assertDataIntact();
     }
 
     @Test
-    void ofAnOlderCopyIsRefusedUnlessTheLossIsAccepted() {
-        Path older = folder.resolve("older");
-        Path newest = folder.resolve("newest");
+    void rejectsRolledBackDirectoryUnlessDataLossIsAllowed() {
+        Path older = directory.resolve("older");
+        Path newest = directory.resolve("newest");
         cluster.killServer();
         Folders.copy(cluster.serverData(), older);
         cluster.start();
@@ -126,7 +127,7 @@ class DataFolderIT {
         Folders.copy(cluster.serverData(), newest);
         Folders.restore(older, cluster.serverData());
 
-        assertRefused(
+        assertRejected(
                 server(cluster.serverData(), cluster.pdAddress()),
                 "restored from an older copy",
                 cluster.serverData());
@@ -137,11 +138,11 @@ class DataFolderIT {
         }
 
         Folders.restore(newest, cluster.serverData());
-        assertUnharmed();
+        assertDataIntact();
         assertThat(cluster.cli().run("raw", "get", "later").stdout()).isEqualTo("v");
     }
 
-    /** Until the placement driver has heard of the store after that moment. */
+    /** Waits until the PD has received a store heartbeat after the given time. */
     private static void awaitHeartbeat(Instant after) {
         await().atMost(Duration.ofMinutes(1))
                 .until(() -> {
@@ -159,64 +160,64 @@ class DataFolderIT {
     }
 
     @Test
-    void ofTheOtherRoleIsRefused() {
+    void rejectsDirectoryOfTheOtherRole() {
         cluster.killServer();
-        assertRefused(pd(cluster.serverData()), "belongs to a store", cluster.serverData());
-        assertUnharmed();
+        assertRejected(pd(cluster.serverData()), "belongs to a store", cluster.serverData());
+        assertDataIntact();
 
         cluster.killPd();
-        assertRefused(
+        assertRejected(
                 server(cluster.pdData(), cluster.pdAddress()),
                 "belongs to a placement driver",
                 cluster.pdData());
-        assertUnharmed();
+        assertDataIntact();
     }
 
     @Test
-    void withAnUnknownColumnFamilyIsRefused() throws RocksDBException {
+    void rejectsUnknownColumnFamily() throws RocksDBException {
         cluster.killServer();
         addColumnFamily(cluster.serverData(), "from_the_future");
 
-        assertRefused(
+        assertRejected(
                 server(cluster.serverData(), cluster.pdAddress()),
                 "from_the_future",
                 cluster.serverData());
 
         dropColumnFamily(cluster.serverData(), "from_the_future");
-        assertUnharmed();
+        assertDataIntact();
     }
 
     @Test
-    void withForeignFilesIsRefusedAndLeftAlone() throws IOException {
-        Path thesis = Files.writeString(folder.resolve("thesis.tex"), "chapter 1");
+    void rejectsDirectoryWithUnrelatedFilesAndKeepsThem() throws IOException {
+        Path thesis = Files.writeString(directory.resolve("thesis.tex"), "chapter 1");
 
-        assertRefused(pd(folder), "thesis.tex", folder);
-        assertRefused(server(folder, FreePorts.address()), "thesis.tex", folder);
+        assertRejected(pd(directory), "thesis.tex", directory);
+        assertRejected(server(directory, FreePorts.address()), "thesis.tex", directory);
 
-        assertThat(folder).isDirectoryContaining(file -> file.equals(thesis));
+        assertThat(directory).isDirectoryContaining(file -> file.equals(thesis));
         assertThat(thesis).hasContent("chapter 1");
     }
 
     @Test
-    void ofAForeignRocksDbIsRefusedAndLeftAlone() throws RocksDBException {
+    void rejectsUnrelatedRocksDbAndKeepsItsData() throws RocksDBException {
         byte[] key = "foreign".getBytes(StandardCharsets.UTF_8);
         try (Options options = new Options().setCreateIfMissing(true);
-                RocksDB foreign = RocksDB.open(options, folder.toString())) {
+                RocksDB foreign = RocksDB.open(options, directory.toString())) {
             foreign.put(key, key);
         }
 
-        assertRefused(pd(folder), "data folder", folder);
+        assertRejected(pd(directory), "data folder", directory);
 
-        try (RocksDB foreign = RocksDB.openReadOnly(folder.toString())) {
+        try (RocksDB foreign = RocksDB.openReadOnly(directory.toString())) {
             assertThat(foreign.get(key)).isEqualTo(key);
         }
     }
 
     @Test
-    void thatIsAFileIsRefused() throws IOException {
-        Path file = Files.writeString(folder.resolve("file"), "text");
+    void rejectsRegularFile() throws IOException {
+        Path file = Files.writeString(directory.resolve("file"), "text");
 
-        assertRefused(pd(file), "not a directory", file);
+        assertRejected(pd(file), "not a directory", file);
 
         assertThat(file).hasContent("text");
     }
@@ -225,14 +226,14 @@ class DataFolderIT {
         return FlareProcess.flaredb("pd", "--data-dir", data.toString(), "--addr", "127.0.0.1:0");
     }
 
-    private static FlareProcess server(Path data, String pdAddress, String... more) {
+    private static FlareProcess server(Path data, String pdAddress, String... extraArguments) {
         List<String> arguments = new ArrayList<>(List.of("server", "--data-dir", data.toString()));
         arguments.addAll(List.of("--addr", "127.0.0.1:0", "--pd", pdAddress));
-        arguments.addAll(List.of(more));
+        arguments.addAll(List.of(extraArguments));
         return FlareProcess.flaredb(arguments.toArray(String[]::new));
     }
 
-    private static void assertRefused(FlareProcess process, String reason, Path data) {
+    private static void assertRejected(FlareProcess process, String reason, Path data) {
         Finished finished = process.awaitExit();
 
         assertThat(finished.exitCode()).as(finished.toString()).isEqualTo(1);
@@ -277,7 +278,7 @@ class DataFolderIT {
         }
     }
 
-    /** What another program does to the database. */
+    /** A modification that another program makes to the database. */
     private interface Change {
         void apply(RocksDB db, List<ColumnFamilyHandle> handles) throws RocksDBException;
     }

@@ -14,16 +14,19 @@ import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** {@code flaredb dev}, and the same data folder opened inside a program. */
+/**
+ * Tests {@code flaredb dev}, including that it shares its data directory format with the embedded
+ * store.
+ */
 class DevIT {
     private static final Bytes KEY = Bytes.utf8("k");
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void servesWhatWasWrittenEmbeddedAndTheOtherWayRound() {
+    void devAndEmbeddedStoreReadEachOthersData() {
         long before;
-        try (FlareDb embedded = FlareDb.openEmbedded(folder)) {
+        try (FlareDb embedded = FlareDb.openEmbedded(directory)) {
             embedded.raw().put(KEY, Bytes.utf8("embedded"));
             assertThat(embedded.cas().put(KEY, 0, Bytes.utf8("one")))
                     .isEqualTo(new CasResult.Swapped(1));
@@ -40,27 +43,27 @@ class DevIT {
                 before = remote.tso().next();
             }
             assertThatExceptionOfType(RefusedException.class)
-                    .isThrownBy(() -> FlareDb.openEmbedded(folder))
+                    .isThrownBy(() -> FlareDb.openEmbedded(directory))
                     .withMessageContaining("in use")
-                    .withMessageContaining(folder.toString());
+                    .withMessageContaining(directory.toString());
             dev.kill();
         }
 
-        try (FlareDb embedded = FlareDb.openEmbedded(folder)) {
+        try (FlareDb embedded = FlareDb.openEmbedded(directory)) {
             assertThat(embedded.cas().get(KEY)).contains(new VersionedValue(2, Bytes.utf8("two")));
             assertThat(embedded.tso().next()).isGreaterThan(before);
         }
     }
 
     @Test
-    void aSecondOneOnTheSameFolderEndsWithAClearLine() {
+    void secondProcessOnSameDirectoryExitsWithClearError() {
         try (FlareProcess first = dev()) {
             first.awaitReady();
 
             FlareProcess.Finished second = dev().awaitExit();
 
             assertThat(second.exitCode()).as(second.toString()).isEqualTo(1);
-            assertThat(second.complaint()).contains("in use").contains(folder.toString());
+            assertThat(second.complaint()).contains("in use").contains(directory.toString());
             assertThat(first.isAlive()).isTrue();
         }
     }
@@ -69,7 +72,7 @@ class DevIT {
         return FlareProcess.flaredb(
                 "dev",
                 "--data-dir",
-                folder.toString(),
+                directory.toString(),
                 "--pd-addr",
                 "127.0.0.1:0",
                 "--addr",

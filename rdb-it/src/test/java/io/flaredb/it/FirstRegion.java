@@ -5,11 +5,11 @@ import io.flaredb.client.RegionInfo;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.meta.RegionEpoch;
 
-/** The address of requests that a test makes by hand. */
+/** Builds the region context for requests that a test sends directly over gRPC. */
 final class FirstRegion {
     private FirstRegion() {}
 
-    /** All right, so that nothing but what the test is about can be wrong. */
+    /** Returns a valid context for the cluster's first region. */
     static RegionContext context(FlareDb db) {
         RegionInfo region = db.cluster().regions().getFirst();
         return RegionContext.newBuilder()

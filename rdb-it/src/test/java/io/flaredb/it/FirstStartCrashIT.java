@@ -20,42 +20,43 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * A loss of power while a data folder is being made, at each sync of a first start in turn:
- * whatever is left must be good enough to start from.
+ * Simulates a power loss at successive syncs during the initialization of a data directory. The
+ * process must be able to start from whatever state remains.
  *
- * <p>The short form tries a few of the syncs, by the seed {@code flaredb.it.seed}; with the system
- * property {@code flaredb.it.everySync} all.
+ * <p>By default the test samples the syncs, using the seed {@code flaredb.it.seed}. Set the system
+ * property {@code flaredb.it.everySync} to test all of them.
  */
 class FirstStartCrashIT {
-    private static final int MOST_SYNCS = 200;
+    private static final int MAX_SYNCS = 200;
     private static final boolean EVERY_SYNC = Boolean.getBoolean("flaredb.it.everySync");
     private static final int STRIDE = EVERY_SYNC ? 1 : 9;
     private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
 
-    private static final int KILLED = 128 + 9;
+    private static final int SIGKILL_EXIT_CODE = 128 + 9;
 
     @SuppressWarnings("NullAway.Init")
     private static SyncWatch library;
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @BeforeAll
-    static void compile(@TempDir Path libraryFolder) {
-        library = SyncWatch.compile(libraryFolder);
+    static void compile(@TempDir Path libraryDirectory) {
+        library = SyncWatch.compile(libraryDirectory);
     }
 
     @ParameterizedTest
     @EnumSource
-    void pdStartsAgain(PowerLoss loss) throws IOException {
-        startsAgain(loss, data -> pd(data, "127.0.0.1:0"));
+    void pdRecoversFromPowerLossDuringFirstStart(PowerLoss loss) throws IOException {
+        assertRecovers(loss, data -> pd(data, "127.0.0.1:0"));
     }
 
     @Test
-    void storeStartsAgain() throws IOException {
+    void storeRecoversFromPowerLossDuringFirstStart() throws IOException {
         String pdAddress = FreePorts.address();
-        try (FlareProcess pd = FlareProcess.start(pd(folder.resolve("pd"), pdAddress), Map.of())) {
+        try (FlareProcess pd =
+                FlareProcess.start(pd(directory.resolve("pd"), pdAddress), Map.of())) {
             pd.awaitReady();
-            startsAgain(
+            assertRecovers(
                     PowerLoss.CLEAN,
                     data ->
                             Installation.flaredb(
@@ -73,33 +74,38 @@ class FirstStartCrashIT {
         return Installation.flaredb("pd", "--data-dir", data.toString(), "--addr", address);
     }
 
-    /** What to run on a data folder. */
+    /** Builds the command line for a data directory. */
     private interface Command {
         List<String> on(Path data);
     }
 
-    private void startsAgain(PowerLoss loss, Command command) throws IOException {
+    private void assertRecovers(PowerLoss loss, Command command) throws IOException {
         Random random = new Random(SEED);
         int firstSync = 1 + random.nextInt(STRIDE);
         int sync = firstSync;
         while (crashesAt(sync, loss, command, random)) {
             sync += STRIDE;
-            assertThat(sync).as("a start that never ends").isLessThan(MOST_SYNCS);
+            assertThat(sync).as("number of syncs during startup").isLessThan(MAX_SYNCS);
         }
         assertThat(sync).as("seed " + SEED).isGreaterThan(firstSync);
     }
 
-    /** Returns false if a first start has fewer syncs. */
+    /**
+     * Crashes a first start at the given sync and restarts. Returns false if startup has fewer
+     * syncs.
+     */
     private boolean crashesAt(int sync, PowerLoss loss, Command command, Random random)
             throws IOException {
-        Path data = folder.resolve("data-sync" + sync);
-        SyncWatch watch = library.loggingTo(folder.resolve("log-sync" + sync));
+        Path data = directory.resolve("data-sync" + sync);
+        SyncWatch watch = library.loggingTo(directory.resolve("log-sync" + sync));
         try (FlareProcess first =
                 FlareProcess.start(command.on(data), watch.environmentKillingAt(sync))) {
             if (first.isReadyBeforeItEnds()) {
                 return false;
             }
-            assertThat(first.awaitExit().exitCode()).as(first.toString()).isEqualTo(KILLED);
+            assertThat(first.awaitExit().exitCode())
+                    .as(first.toString())
+                    .isEqualTo(SIGKILL_EXIT_CODE);
         }
         if (Files.exists(data)) {
             loss.strike(data, watch, random);

@@ -14,24 +14,28 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A server that Java's flight recorder looks into. */
+/** Tests a server that runs under Java Flight Recorder. */
 class FlightRecorderIT {
     private static final int WRITES = 2_000;
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void aRecordingDoesNotDisturbTheRaftLibrary() throws Exception {
-        Path started = Files.createDirectory(folder.resolve("started"));
+    void recordingDoesNotTriggerJRaftDumps() throws Exception {
+        Path workingDirectory = Files.createDirectory(directory.resolve("working-directory"));
         List<String> command =
                 new ArrayList<>(
-                        List.of("bash", "-c", "cd \"$0\" && exec \"$@\"", started.toString()));
+                        List.of(
+                                "bash",
+                                "-c",
+                                "cd \"$0\" && exec \"$@\"",
+                                workingDirectory.toString()));
         command.addAll(
                 Installation.flaredb(
                         "dev",
                         "--pd-addr=127.0.0.1:0",
                         "--addr=127.0.0.1:0",
-                        "--data-dir=" + folder.resolve("data")));
+                        "--data-dir=" + directory.resolve("data")));
         try (FlareProcess dev =
                 FlareProcess.start(
                         command,
@@ -43,6 +47,6 @@ class FlightRecorderIT {
             }
             assertThat(dev.terminate().exitCode()).isZero();
         }
-        assertThat(started).as("the library's reports about itself").isEmptyDirectory();
+        assertThat(workingDirectory).as("diagnostic dumps written by JRaft").isEmptyDirectory();
     }
 }

@@ -31,58 +31,58 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A disk that fills up under a process, or under an embedded store. */
+/** Tests servers and embedded stores on a disk that runs out of space. */
 class FullDiskIT {
     private static final int DISK_MEBIBYTES = 256;
     private static final int BYTES_LEFT = 1 << 20;
-    private static final int RESERVE_BYTES = 48 << 20; // a quarter is set aside: 64 MiB
-    // RocksDB has laid hands on space for tens of MiB of log before the disk fills up.
+    private static final int RESERVE_BYTES = 48 << 20; // below the 64 MiB that the store reserves
+    // Large values, because RocksDB preallocates tens of MiB of log before the disk fills up.
     private static final int VALUE_BYTES = 256 * 1024;
-    private static final int MOST_WRITES = 1_000;
+    private static final int MAX_WRITES = 1_000;
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
-    /** Its placement driver has another disk. */
+    /** Starts a cluster whose store uses the given disk. The PD uses a different disk. */
     private Cluster clusterOn(Path disk) {
-        return new Cluster(folder.resolve("pd"), disk.resolve("server"), Map.of()).start();
+        return new Cluster(directory.resolve("pd"), disk.resolve("server"), Map.of()).start();
     }
 
     @Test
-    void refusesWritesServesReadsAndWritesAgainOnceThereIsSpace() throws IOException {
-        Path data = folder.resolve("disk");
+    void rejectsWritesButServesReadsUntilSpaceIsFreed() throws IOException {
+        Path data = directory.resolve("disk");
         try (SmallDisk disk = SmallDisk.mount(data, DISK_MEBIBYTES);
                 Cluster cluster = clusterOn(data);
                 FlareDb db = FlareDb.connect(cluster.pdAddress())) {
             disk.fill(BYTES_LEFT);
             Map<Bytes, Bytes> acknowledged = new LinkedHashMap<>();
 
-            RefusedException refused = writeUntilRefused(db, acknowledged);
+            RefusedException rejected = writeUntilRejected(db, acknowledged);
 
-            assertThat(refused).hasMessageContaining("disk full");
-            assertAllThere(db, acknowledged);
-            Finished cli = cluster.cli().run("raw", "put", "refused", "v");
+            assertThat(rejected).hasMessageContaining("disk full");
+            assertAllReadable(db, acknowledged);
+            Finished cli = cluster.cli().run("raw", "put", "rejected", "v");
             assertThat(cli.exitCode()).as(cli.toString()).isEqualTo(1);
             assertThat(cli.complaint()).contains("disk full");
 
             disk.free();
 
             awaitWrites(db);
-            assertAllThere(db, acknowledged);
+            assertAllReadable(db, acknowledged);
             cluster.killServer();
             cluster.start();
-            assertAllThere(db, acknowledged);
+            assertAllReadable(db, acknowledged);
             assertThat(db.raw().get(Bytes.utf8("after"))).contains(Bytes.utf8("v"));
-            assertThat(db.raw().get(Bytes.utf8("refused"))).isEmpty();
+            assertThat(db.raw().get(Bytes.utf8("rejected"))).isEmpty();
         }
     }
 
     @Test
-    void stillTellsWhatBecameOfAWrite() throws IOException {
-        Path data = folder.resolve("disk");
+    void resolvesWriteOutcomeWhileDiskIsFull() throws IOException {
+        Path data = directory.resolve("disk");
         try (SmallDisk disk = SmallDisk.mount(data, DISK_MEBIBYTES);
                 Cluster cluster = clusterOn(data);
                 FlareDb db = FlareDb.connect(cluster.pdAddress())) {
-            db.raw().put(Bytes.utf8("key"), Bytes.utf8("v")); // so that there is a leader
+            db.raw().put(Bytes.utf8("key"), Bytes.utf8("v")); // waits for a leader
             ManagedChannel channel =
                     Grpc.newChannelBuilder(
                                     cluster.serverAddress(), InsecureChannelCredentials.create())
@@ -100,7 +100,7 @@ class FullDiskIT {
                 assertThat(kv.rawPut(put).hasRegionError()).isFalse();
 
                 disk.fill(RESERVE_BYTES);
-                await("the disk to count as full")
+                await("the store to detect the full disk")
                         .atMost(FlareProcess.DEADLINE)
                         .until(() -> kv.rawPut(put).getRegionError().hasStoreNotWritable());
 
@@ -119,31 +119,31 @@ class FullDiskIT {
     }
 
     @Test
-    void anEmbeddedStoreLosesNothingAndWritesOnOnceThereIsSpace() throws IOException {
-        Path data = folder.resolve("disk");
+    void embeddedStoreKeepsDataAndResumesWritesWhenSpaceIsFreed() throws IOException {
+        Path data = directory.resolve("disk");
         try (SmallDisk disk = SmallDisk.mount(data, DISK_MEBIBYTES);
                 FlareDb db = FlareDb.openEmbedded(data.resolve("embedded"))) {
-            disk.fill(96 << 20); // it keeps some for itself
+            disk.fill(96 << 20); // the store reserves part of this space
             Map<Bytes, Bytes> acknowledged = new LinkedHashMap<>();
 
-            RefusedException refused = writeUntilRefused(db, acknowledged);
+            RefusedException rejected = writeUntilRejected(db, acknowledged);
 
-            assertThat(refused)
+            assertThat(rejected)
                     .hasMessageStartingWith("the embedded store refuses writes: ")
                     .hasMessageContaining("disk");
             assertThat(acknowledged).isNotEmpty();
-            assertAllThere(db, acknowledged);
+            assertAllReadable(db, acknowledged);
 
             disk.free();
 
             awaitWrites(db);
-            assertAllThere(db, acknowledged);
+            assertAllReadable(db, acknowledged);
         }
     }
 
     @Test
-    void aFullDiskAtTheStartIsReported() throws IOException {
-        Path data = folder.resolve("disk");
+    void reportsFullDiskAtStartup() throws IOException {
+        Path data = directory.resolve("disk");
         try (SmallDisk disk = SmallDisk.mount(data, 1)) {
             disk.fill(0);
             Finished pd =
@@ -160,8 +160,8 @@ class FullDiskIT {
         }
     }
 
-    private static RefusedException writeUntilRefused(FlareDb db, Map<Bytes, Bytes> acknowledged) {
-        for (int i = 0; i < MOST_WRITES; i++) {
+    private static RefusedException writeUntilRejected(FlareDb db, Map<Bytes, Bytes> acknowledged) {
+        for (int i = 0; i < MAX_WRITES; i++) {
             byte[] content = new byte[VALUE_BYTES];
             Arrays.fill(content, (byte) i);
             Bytes key = Bytes.utf8("key" + i);
@@ -169,20 +169,23 @@ class FullDiskIT {
             Optional<FlareDbException> failure = put(db, key, value);
             if (failure.isEmpty()) {
                 acknowledged.put(key, value);
-            } else if (failure.get() instanceof RefusedException refused) {
-                return refused;
+            } else if (failure.get() instanceof RefusedException rejected) {
+                return rejected;
             }
         }
-        throw new AssertionError("the disk took " + MOST_WRITES + " writes");
+        throw new AssertionError("the disk is not full after " + MAX_WRITES + " writes");
     }
 
     private static void awaitWrites(FlareDb db) {
-        await("writes to go on")
+        await("writes to resume")
                 .atMost(FlareProcess.DEADLINE)
                 .until(() -> put(db, Bytes.utf8("after"), Bytes.utf8("v")).isEmpty());
     }
 
-    /** Empty: acknowledged. The write that meets the full disk may have an unknown outcome. */
+    /**
+     * Returns the failure, or empty on success. The write that fills the disk may have an unknown
+     * outcome.
+     */
     private static Optional<FlareDbException> put(FlareDb db, Bytes key, Bytes value) {
         try {
             db.raw().put(key, value);
@@ -192,7 +195,7 @@ class FullDiskIT {
         }
     }
 
-    private static void assertAllThere(FlareDb db, Map<Bytes, Bytes> acknowledged) {
+    private static void assertAllReadable(FlareDb db, Map<Bytes, Bytes> acknowledged) {
         acknowledged.forEach((key, value) -> assertThat(db.raw().get(key)).contains(value));
     }
 }

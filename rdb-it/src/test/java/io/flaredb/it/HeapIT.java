@@ -19,13 +19,15 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** The heap that {@code bin/flaredb} gives a server, on machines of different sizes. */
+/**
+ * Tests the heap size that {@code bin/flaredb} chooses for a server, given the machine's memory.
+ */
 class HeapIT {
-    @TempDir private Path folder;
+    @TempDir private Path directory;
 
     @ParameterizedTest
     @CsvSource({"server, 4g", "dev, 64g"})
-    void aStoreBeginsWith384MiBAndKeepsThemWhereThereIsRoom(String command, String memory)
+    void initialAndMinimumHeapAre384MiBIfMemorySuffices(String command, String memory)
             throws IOException {
         String flags = flagsOf(command, memory, Map.of());
 
@@ -35,20 +37,20 @@ class HeapIT {
 
     @ParameterizedTest
     @CsvSource({"server, 8g, 2048", "server, 20g, 4096", "dev, 128g, 4096"})
-    void aStoreMayHaveAQuarterOfTheMemoryButNoMoreThan4GiB(
-            String command, String memory, long limit) throws IOException {
+    void maximumHeapIsAQuarterOfMemoryCappedAt4GiB(String command, String memory, long limit)
+            throws IOException {
         assertThat(mebibytes("MaxHeapSize", flagsOf(command, memory, Map.of()))).isEqualTo(limit);
     }
 
     @Test
-    void aLargerLimitThatSomebodyHasSetHolds() throws IOException {
+    void respectsExplicitLimitAboveTheCap() throws IOException {
         String flags = flagsOf("server", "128g", Map.of("JAVA_TOOL_OPTIONS", "-Xmx16g"));
 
         assertThat(mebibytes("MaxHeapSize", flags)).isEqualTo(16_384);
     }
 
     @Test
-    void aStoreOnASmallMachineTakesNoMoreThanJavaWould() throws IOException {
+    void usesJvmDefaultsOnSmallMachine() throws IOException {
         String flags = flagsOf("server", "1g", Map.of());
 
         assertThat(mebibytes("InitialHeapSize", flags)).isEqualTo(16);
@@ -61,25 +63,28 @@ class HeapIT {
         "JAVA_TOOL_OPTIONS, -XX:MaxHeapSize=128m",
         "JDK_JAVA_OPTIONS, -XX:MaxRAMPercentage=3.125",
     })
-    void aLimitThatSomebodyHasSetHolds(String variable, String flag) throws IOException {
+    void respectsLimitFromEnvironmentVariable(String variable, String flag) throws IOException {
         String flags = flagsOf("server", "4g", Map.of(variable, flag));
 
         assertThat(mebibytes("MaxHeapSize", flags)).isEqualTo(128);
     }
 
     @Test
-    void aLimitInAFileOfFlagsHolds() throws IOException {
-        Path file = Files.writeString(folder.resolve("flags"), "-Xmx128m");
+    void respectsLimitFromArgumentFile() throws IOException {
+        Path file = Files.writeString(directory.resolve("flags"), "-Xmx128m");
 
         String flags = flagsOf("server", "4g", Map.of(Place.JAVA_OPTS, "@" + file));
 
         assertThat(mebibytes("MaxHeapSize", flags)).isEqualTo(128);
     }
 
-    /** What Java has made of all its flags, where it takes the machine to have so much memory. */
-    private String flagsOf(String command, String memory, Map<String, String> given)
+    /**
+     * Returns the final JVM flags of a command on a simulated machine with the given amount of
+     * memory.
+     */
+    private String flagsOf(String command, String memory, Map<String, String> variables)
             throws IOException {
-        Path java = Files.createDirectory(folder.resolve("bin")).resolve("java");
+        Path java = Files.createDirectory(directory.resolve("bin")).resolve("java");
         Files.writeString(
                 java,
                 """
@@ -88,9 +93,10 @@ class HeapIT {
                 """
                         .formatted(Installation.java(), memory));
         Files.setPosixFilePermissions(java, PosixFilePermissions.fromString("rwx------"));
-        Files.copy(Path.of(System.getProperty("java.home"), "release"), folder.resolve("release"));
-        Map<String, String> environment = new HashMap<>(given);
-        environment.put("FLAREDB_JAVA_HOME", folder.toString());
+        Files.copy(
+                Path.of(System.getProperty("java.home"), "release"), directory.resolve("release"));
+        Map<String, String> environment = new HashMap<>(variables);
+        environment.put("FLAREDB_JAVA_HOME", directory.toString());
         environment.put("_JAVA_OPTIONS", "-XX:+PrintFlagsFinal");
         try (FlareProcess process =
                 FlareProcess.start(Installation.flaredb(command, "--help"), environment)) {

@@ -14,24 +14,25 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-/** Ctrl-C while a script waits for a command. */
+/** Tests Ctrl-C while a shell script waits for a {@code flaredb} command. */
 class InterruptIT {
     @Test
-    void endsTheScriptToo() throws IOException {
-        // In a group of its own, and with SIGINT as a terminal's shell has it, however this runs.
+    void sigintAlsoTerminatesTheCallingScript() throws IOException {
+        // Use a new process group and default SIGINT handling, as an interactive shell would.
         List<String> command = new ArrayList<>(List.of("setsid", "env", "--default-signal=INT"));
-        command.addAll(List.of("bash", "-c", "\"$@\"; echo went on", "bash"));
-        try (ServerSocket silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            silent.setSoTimeout((int) FlareProcess.DEADLINE.toMillis());
-            String pd = "127.0.0.1:" + silent.getLocalPort();
+        command.addAll(List.of("bash", "-c", "\"$@\"; echo continued", "bash"));
+        try (ServerSocket unresponsivePd =
+                new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+            unresponsivePd.setSoTimeout((int) FlareProcess.DEADLINE.toMillis());
+            String pd = "127.0.0.1:" + unresponsivePd.getLocalPort();
             command.addAll(Installation.flaredb("--pd", pd, "--timeout", "10m", "raw", "get", "k"));
             try (FlareProcess script = FlareProcess.start(command, Map.of());
-                    Socket waiting = silent.accept()) {
+                    Socket connection = unresponsivePd.accept()) {
                 script.interruptGroup();
 
                 Finished finished = script.awaitExit();
 
-                assertThat(waiting.isConnected()).isTrue();
+                assertThat(connection.isConnected()).isTrue();
                 assertThat(finished).isEqualTo(new Finished(130, "", ""));
             }
         }

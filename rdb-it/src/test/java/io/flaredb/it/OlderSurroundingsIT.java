@@ -19,52 +19,57 @@ import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The client inside a program that has chosen older versions of what FlareDB itself runs on. */
+/** Tests the client in applications that use older versions of Java, gRPC and protobuf. */
 class OlderSurroundingsIT {
-    private static final Pattern OLDER = Pattern.compile("version \"(1[7-9]|2[0-4])\\b");
+    private static final Pattern OLDER_JAVA_VERSION =
+            Pattern.compile("version \"(1[7-9]|2[0-4])\\b");
     private static final String SOURCE = "rdb-it/src/test/java17/Session.java";
 
-    /** Of the modules, and of RocksDB: a user of the client doesn't have them. */
-    private static final String NOT_THE_CLIENTS =
+    /** Matches the server-side modules and RocksDB, which a client application does not have. */
+    private static final String SERVER_SIDE_JARS =
             ".*(rdb-(storage|pd|server|rpc|embedded|cli|it)\\b|rocksdbjni).*";
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
-    /** Java 17 is the oldest; tried with the {@code java} on the path. */
+    /**
+     * The client supports Java 17 and later. This test uses the {@code java} on the {@code PATH}.
+     */
     @Test
-    void theClientRunsOnAnOlderJava() {
+    void runsOnOlderJava() {
         Assumptions.assumeTrue(
-                OLDER.matcher(versionOnThePath()).find(),
-                "the java on the path is none of 17 to 24: " + versionOnThePath());
+                OLDER_JAVA_VERSION.matcher(versionOnThePath()).find(),
+                "requires Java 17 to 24 on the PATH; found: " + versionOnThePath());
 
-        assertDoesEverything("java", classPathWithout(NOT_THE_CLIENTS));
+        assertSampleApplicationSucceeds("java", classPathWithout(SERVER_SIDE_JARS));
     }
 
     private static String versionOnThePath() {
         try {
             return FlareProcess.start(List.of("java", "-version"), Map.of()).awaitExit().stderr();
         } catch (UncheckedIOException e) {
-            return "there is none";
+            return "no java executable";
         }
     }
 
-    /** As a framework chooses them for all that an application is made of. */
+    /** Application frameworks often pin these versions for all dependencies. */
     @Test
-    void theClientWorksWithOlderVersionsOfGrpcAndProtobuf() {
+    void runsWithOlderGrpcAndProtobuf() {
         Path older = Installation.root().resolve("rdb-it/target/older-libraries");
         assertThat(older).isNotEmptyDirectory();
 
-        assertDoesEverything(
+        assertSampleApplicationSucceeds(
                 Installation.java(),
-                classPathWithout(NOT_THE_CLIENTS + "|.*/(grpc-|protobuf-java)[^/]*")
+                classPathWithout(SERVER_SIDE_JARS + "|.*/(grpc-|protobuf-java)[^/]*")
                         + File.pathSeparator
                         + older
                         + "/*");
     }
 
-    /** Java's common pool has no threads there: futures must be completed all the same. */
-    private void assertDoesEverything(String java, String classPath) {
-        try (Cluster cluster = Cluster.started(folder)) {
+    /**
+     * Runs the sample application with an empty common pool, on which the client must not depend.
+     */
+    private void assertSampleApplicationSucceeds(String java, String classPath) {
+        try (Cluster cluster = Cluster.started(directory)) {
             List<String> command =
                     List.of(
                             java,

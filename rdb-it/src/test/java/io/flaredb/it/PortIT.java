@@ -22,7 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** What the network can do to a port, and a port that is taken. */
+/** Tests listen ports: an address that is already in use, malformed input and idle connections. */
 class PortIT {
     private static final int CONNECTIONS = 20;
 
@@ -30,8 +30,8 @@ class PortIT {
     private static Cluster cluster;
 
     @BeforeAll
-    static void start(@TempDir Path folder) {
-        cluster = Cluster.started(folder);
+    static void start(@TempDir Path directory) {
+        cluster = Cluster.started(directory);
     }
 
     @AfterAll
@@ -40,15 +40,16 @@ class PortIT {
     }
 
     @Test
-    void thatIsTakenIsReported(@TempDir Path folder) {
+    void reportsAddressInUse(@TempDir Path directory) {
         String taken = cluster.pdAddress();
         List<FlareProcess> processes =
                 List.of(
-                        FlareProcess.flaredb("pd", "--data-dir", folder + "/pd", "--addr", taken),
+                        FlareProcess.flaredb(
+                                "pd", "--data-dir", directory + "/pd", "--addr", taken),
                         FlareProcess.flaredb(
                                 "server",
                                 "--data-dir",
-                                folder + "/server",
+                                directory + "/server",
                                 "--addr",
                                 cluster.serverAddress(),
                                 "--pd",
@@ -56,7 +57,7 @@ class PortIT {
                         FlareProcess.flaredb(
                                 "dev",
                                 "--data-dir",
-                                folder + "/dev",
+                                directory + "/dev",
                                 "--pd-addr",
                                 taken,
                                 "--addr",
@@ -78,7 +79,7 @@ class PortIT {
 
     @ParameterizedTest
     @MethodSource("addresses")
-    void thatGetsGarbageServesOn(String address) throws IOException {
+    void keepsServingAfterMalformedInput(String address) throws IOException {
         Random random = new Random(2);
         for (int i = 0; i < CONNECTIONS; i++) {
             byte[] garbage = new byte[random.nextInt(100_000)];
@@ -86,26 +87,26 @@ class PortIT {
             send(address, garbage);
         }
         send(address, ascii("GET / HTTP/1.1\r\nHost: flaredb\r\n\r\n"));
-        // A client that begins well: HTTP/2's preface, then nonsense.
-        byte[] nonsense = new byte[10_000];
-        random.nextBytes(nonsense);
-        send(address, ascii("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), nonsense);
+        // A valid HTTP/2 preface followed by random bytes.
+        byte[] invalidFrames = new byte[10_000];
+        random.nextBytes(invalidFrames);
+        send(address, ascii("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), invalidFrames);
 
         assertServes();
     }
 
-    /** Clients that connect and say nothing must not use up what others need. */
+    /** Idle connections must not exhaust the resources that other clients need. */
     @ParameterizedTest
     @MethodSource("addresses")
-    void withSilentConnectionsServesOn(String address) throws IOException {
-        List<Socket> silent = new ArrayList<>();
+    void keepsServingWithManyIdleConnections(String address) throws IOException {
+        List<Socket> idle = new ArrayList<>();
         try {
             for (int i = 0; i < 10 * CONNECTIONS; i++) {
-                silent.add(connect(address));
+                idle.add(connect(address));
             }
             assertServes();
         } finally {
-            for (Socket socket : silent) {
+            for (Socket socket : idle) {
                 socket.close();
             }
         }
@@ -116,9 +117,9 @@ class PortIT {
             for (byte[] part : parts) {
                 socket.getOutputStream().write(part);
             }
-        } catch (SocketException hungUp) {
-            // Just what the process may do with such a client.
-            assertThat(hungUp).hasMessageMatching("(?i).*(reset|broken pipe|abort).*");
+        } catch (SocketException closedByServer) {
+            // The server is allowed to close such a connection.
+            assertThat(closedByServer).hasMessageMatching("(?i).*(reset|broken pipe|abort).*");
         }
     }
 

@@ -18,28 +18,31 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What documents show is what happens: a session and programs, run as they stand there. */
+/**
+ * Runs the shell session and the Java programs in the documentation, and checks that they print the
+ * documented output.
+ */
 class ReadmeIT {
     private static final String README = "README.md";
     private static final String PROMPT = "$ ";
     private static final String DEFAULT_PD = "127.0.0.1:2379";
     private static final Pattern BLOCK = Pattern.compile("(?ms)^```(\\w*)\\n(.*?)^```$");
 
-    /** Timestamps differ from run to run. */
+    /** Matches timestamps, which differ between runs. */
     private static final Pattern LARGE_NUMBER = Pattern.compile("\\d{15,}");
 
     private record Block(String language, String text) {}
 
-    /** A command line of the session and what the README says it prints. */
+    /** A command of the shell session and its documented output. */
     private record Step(String command, StringBuilder output) {}
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void theSessionAnswersAsShown() throws IOException {
+    void shellSessionPrintsDocumentedOutput() throws IOException {
         List<Step> steps = session();
         assertThat(steps).hasSizeGreaterThan(8);
-        try (Cluster cluster = Cluster.started(folder)) {
+        try (Cluster cluster = Cluster.started(directory)) {
             int lastExitCode = 0;
             for (Step step : steps) {
                 String command = step.command().replace("$?", Integer.toString(lastExitCode));
@@ -58,25 +61,27 @@ class ReadmeIT {
 
     @ParameterizedTest
     @ValueSource(strings = {README, "docs/recipes.md"})
-    void theProgramPrintsWhatIsShown(String document) throws IOException {
+    void javaExamplePrintsDocumentedOutput(String document) throws IOException {
         List<Block> blocks = blocks(document);
         int program = indexOfJava(blocks);
-        String shown = blocks.get(program + 1).text();
-        try (Cluster cluster = Cluster.started(folder)) {
-            Path source = folder.resolve("Example.java");
+        String expected = blocks.get(program + 1).text();
+        try (Cluster cluster = Cluster.started(directory)) {
+            Path source = directory.resolve("Example.java");
             Files.writeString(
                     source, blocks.get(program).text().replace(DEFAULT_PD, cluster.pdAddress()));
             Finished finished =
                     FlareProcess.start(Installation.program(source.toString()), Map.of())
                             .awaitExit();
-            assertThat(finished.stdout()).as(finished.toString()).isEqualToIgnoringNewLines(shown);
+            assertThat(finished.stdout())
+                    .as(finished.toString())
+                    .isEqualToIgnoringNewLines(expected);
         }
     }
 
     private static List<Step> session() throws IOException {
         List<Step> steps = new ArrayList<>();
         for (Block block : blocks(README)) {
-            // The first block of a session starts the store, which the test has done.
+            // Skip the block that starts the store, because the test starts its own.
             if (!block.text().startsWith(PROMPT) || block.text().contains("flaredb dev")) {
                 continue;
             }
@@ -105,7 +110,7 @@ class ReadmeIT {
                 return i;
             }
         }
-        throw new AssertionError("the document shows no Java program");
+        throw new AssertionError("the document contains no Java program");
     }
 
     private static String masked(String output) {

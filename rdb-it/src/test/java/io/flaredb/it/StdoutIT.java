@@ -12,14 +12,14 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What a command does whose answer cannot be written. */
+/** Tests commands whose standard output cannot be written. */
 class StdoutIT {
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void aReaderThatHasGoneEndsACommandSilently() {
-        String fifo = folder.resolve("fifo").toString();
-        // Open for reading too, or opening it would wait for a reader.
+    void exitsSilentlyOnBrokenPipe() {
+        String fifo = directory.resolve("fifo").toString();
+        // Open the FIFO for reading first; otherwise opening it for writing would block.
         Finished finished =
                 run("mkfifo " + fifo + "; exec 3<>" + fifo + " 4>" + fifo + " 3<&-; \"$@\" >&4");
 
@@ -27,7 +27,7 @@ class StdoutIT {
     }
 
     @Test
-    void aFullDiskIsAFailure() {
+    void failsWhenOutputDeviceIsFull() {
         Finished finished = run("\"$@\" >/dev/full");
 
         assertThat(finished.exitCode()).isEqualTo(1);
@@ -35,7 +35,7 @@ class StdoutIT {
                 .isEqualTo("flaredb: cannot write the answer to stdout: No space left on device");
     }
 
-    /** Runs {@code flaredb completion} as {@code "$@"} of a script. */
+    /** Runs a shell script in which {@code "$@"} expands to {@code flaredb completion}. */
     private static Finished run(String script) {
         List<String> command = new ArrayList<>(List.of("bash", "-c", script, "bash"));
         command.addAll(Installation.flaredb("completion"));

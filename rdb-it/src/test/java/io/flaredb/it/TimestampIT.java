@@ -16,31 +16,31 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Many clients take timestamps at once, over a kill -9 of the PD. */
+/** Tests timestamp allocation by many concurrent clients while the PD is killed and restarted. */
 class TimestampIT {
     private static final int CLIENTS = 8;
     private static final int THREADS_PER_CLIENT = 4;
-    private static final double AS_FAST_AS_CAN_BE = Double.POSITIVE_INFINITY;
-    private static final int TIMESTAMPS_PER_LIFE = 1_000_000;
+    private static final double UNLIMITED_RATE = Double.POSITIVE_INFINITY;
+    private static final int TIMESTAMPS_PER_INCARNATION = 1_000_000;
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void growOverAKillAndNeverRepeat() throws Exception {
+    void timestampsStayUniqueAndMonotonicAcrossPdCrashes() throws Exception {
         String address = FreePorts.address();
         Findings findings = new Findings();
-        FlareDbOptions brief = FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(1));
+        FlareDbOptions options = FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(1));
         List<FlareDb> clients =
-                Stream.generate(() -> FlareDb.connect(address, brief)).limit(CLIENTS).toList();
+                Stream.generate(() -> FlareDb.connect(address, options)).limit(CLIENTS).toList();
         try (TimestampLoad load =
-                new TimestampLoad(clients, THREADS_PER_CLIENT, AS_FAST_AS_CAN_BE, findings, 3)) {
-            for (int life = 1; life <= 3; life++) {
-                long target = findings.timestampsGiven() + TIMESTAMPS_PER_LIFE;
+                new TimestampLoad(clients, THREADS_PER_CLIENT, UNLIMITED_RATE, findings, 3)) {
+            for (int incarnation = 1; incarnation <= 3; incarnation++) {
+                long target = findings.timestampsGiven() + TIMESTAMPS_PER_INCARNATION;
                 try (FlareProcess pd =
                         FlareProcess.flaredb(
-                                "pd", "--data-dir", folder.toString(), "--addr", address)) {
+                                "pd", "--data-dir", directory.toString(), "--addr", address)) {
                     pd.awaitReady();
-                    await("timestamps of life " + life)
+                    await("timestamps from PD incarnation " + incarnation)
                             .atMost(FlareProcess.DEADLINE)
                             .until(() -> findings.timestampsGiven() >= target);
                     pd.kill();

@@ -23,7 +23,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Processes that are down, stand still, or cannot get to their disk. */
+/** Tests client behaviour when a PD or store is down, paused or blocked on its disk. */
 class UnavailableIT {
     private static final int UNAVAILABLE = 5;
     private static final int OUTCOME_UNKNOWN = 6;
@@ -31,15 +31,15 @@ class UnavailableIT {
     @SuppressWarnings("NullAway.Init")
     private static Cluster cluster;
 
-    /** While this file exists the processes' disk stalls. */
+    /** All syncs of both processes block while this file exists. */
     @SuppressWarnings("NullAway.Init")
-    private static Path stall;
+    private static Path stallFile;
 
     @BeforeAll
-    static void start(@TempDir Path folder) {
-        stall = folder.resolve("stall");
-        SyncWatch watch = SyncWatch.compile(folder);
-        cluster = new Cluster(folder, watch.environmentStallingBy(stall)).start();
+    static void start(@TempDir Path directory) {
+        stallFile = directory.resolve("stall");
+        SyncWatch watch = SyncWatch.compile(directory);
+        cluster = new Cluster(directory, watch.environmentStallingBy(stallFile)).start();
     }
 
     @AfterAll
@@ -48,24 +48,24 @@ class UnavailableIT {
     }
 
     @Test
-    void reportsAPdThatCannotBeReached() {
-        String nobody = FreePorts.address();
-        Cli cli = new Cli(nobody);
+    void reportsUnreachablePd() {
+        String unusedAddress = FreePorts.address();
+        Cli cli = new Cli(unusedAddress);
 
         for (String[] command :
                 new String[][] {
                     {"raw", "get", "k"}, {"raw", "put", "k", "v"}, {"tso"}, {"status"}
                 }) {
-            Finished finished = runBriefly(cli, command);
+            Finished finished = runWithShortTimeout(cli, command);
 
             assertThat(finished.exitCode()).as(finished.toString()).isEqualTo(UNAVAILABLE);
-            assertThat(finished.complaint()).contains(nobody);
+            assertThat(finished.complaint()).contains(unusedAddress);
             assertThat(finished.stdout()).isEmpty();
         }
     }
 
     @Test
-    void reportsAStoreThatIsDownAndServesOnceItIsBack() {
+    void reportsStoreThatIsDownAndRecoversAfterRestart() {
         assertThat(cluster.cli().run("raw", "put", "k", "v").exitCode()).isZero();
         cluster.killServer();
 
@@ -79,7 +79,7 @@ class UnavailableIT {
         assertThat(cluster.cli().run("raw", "get", "k").stdout()).isEqualTo("v");
     }
 
-    /** What a client knows of the regions is enough to go on while the PD is away. */
+    /** The client's region cache is sufficient while the PD is down. */
     @Test
     void storeServesWhileThePdIsDown() {
         try (FlareDb db = FlareDb.connect(cluster.pdAddress())) {
@@ -95,9 +95,9 @@ class UnavailableIT {
     }
 
     @Test
-    void aStoreWaitsForItsPd(@TempDir Path folder) {
+    void storeWaitsForPdAtStartup(@TempDir Path directory) {
         String pdAddress = FreePorts.address();
-        String serverData = folder.resolve("server").toString();
+        String serverData = directory.resolve("server").toString();
         try (FlareProcess server =
                 FlareProcess.flaredb(
                         "server",
@@ -108,7 +108,7 @@ class UnavailableIT {
                         "--pd",
                         pdAddress)) {
             server.awaitWord("waiting for the placement driver");
-            String pdData = folder.resolve("pd").toString();
+            String pdData = directory.resolve("pd").toString();
             try (FlareProcess pd =
                     FlareProcess.flaredb("pd", "--data-dir", pdData, "--addr", pdAddress)) {
                 pd.awaitReady();
@@ -120,7 +120,7 @@ class UnavailableIT {
     }
 
     @Test
-    void aWriteToAStoreThatStandsStillHasAnUnknownOutcome() {
+    void writeToPausedStoreHasUnknownOutcome() {
         try (FlareDb db = FlareDb.connect(cluster.pdAddress())) {
             db.raw().put(Bytes.utf8("k"), Bytes.utf8("before"));
 
@@ -146,43 +146,44 @@ class UnavailableIT {
     }
 
     /**
-     * The command line can't be paused between connecting and writing, but the disk under it can.
+     * The test cannot pause the store between the CLI's connect and write, so it stalls the disk
+     * instead.
      */
     @Test
-    void aWriteWhoseSyncStallsHasAnUnknownOutcomeAndReadsGoOn() throws IOException {
+    void writeWithStalledSyncHasUnknownOutcomeWhileReadsSucceed() throws IOException {
         assertThat(cluster.cli().run("raw", "put", "k", "before").exitCode()).isZero();
 
-        Files.createFile(stall);
+        Files.createFile(stallFile);
         try {
             assertFails(OUTCOME_UNKNOWN, "may have happened", "raw", "put", "other", "perhaps");
             assertThat(cluster.cli().run("raw", "get", "k").stdout()).isEqualTo("before");
         } finally {
-            Files.delete(stall);
+            Files.delete(stallFile);
         }
 
         assertThat(cluster.cli().run("raw", "put", "k", "after").exitCode()).isZero();
     }
 
     /**
-     * Runs a command until it fails for this reason. On a busy machine its time may be over before
-     * the placement driver has answered, or before there is a connection to the store.
+     * Repeats a command until it fails for the given reason. On a loaded machine, it may first time
+     * out while it waits for the PD or connects to the store.
      */
     private static void assertFails(int exitCode, String reason, String... command) {
         Finished finished =
                 await("failure: " + reason)
                         .atMost(FlareProcess.DEADLINE)
                         .until(
-                                () -> runBriefly(cluster.cli(), command),
+                                () -> runWithShortTimeout(cluster.cli(), command),
                                 last -> last.complaint().contains(reason));
 
         assertThat(finished.exitCode()).as(finished.toString()).isEqualTo(exitCode);
     }
 
-    /** Where nobody answers, waiting longer would change nothing. */
-    private static Finished runBriefly(Cli cli, String... command) {
-        String[] brief = Arrays.copyOf(command, command.length + 2);
-        brief[command.length] = "--timeout";
-        brief[command.length + 1] = "1s";
-        return cli.run(brief);
+    /** Runs a command that is expected to time out, with a short timeout. */
+    private static Finished runWithShortTimeout(Cli cli, String... command) {
+        String[] arguments = Arrays.copyOf(command, command.length + 2);
+        arguments[command.length] = "--timeout";
+        arguments[command.length + 1] = "1s";
+        return cli.run(arguments);
     }
 }

@@ -9,7 +9,7 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-/** The script that proves a build end to end. */
+/** Runs {@code scripts/verify-core.sh}, the end-to-end check of a build. */
 class VerifyCoreIT {
     @Test
     void succeeds() {

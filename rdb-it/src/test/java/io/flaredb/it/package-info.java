@@ -1,6 +1,6 @@
 /**
- * Tests of whole FlareDB processes, run from the built jar as a person would run it, and tests of
- * the source tree as a whole. What they need of the world is in the packages below this one.
+ * Tests of the source tree as a whole. The subpackages contain the integration tests, which run
+ * FlareDB as separate processes from the built jar, and the tools that those tests use.
  */
 @NullMarked
 package io.flaredb.it;

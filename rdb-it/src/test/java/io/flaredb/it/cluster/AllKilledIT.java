@@ -10,18 +10,18 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** All servers of a cluster die at the same moment, under load, and come back. */
+/** Tests recovery after all servers of a cluster are killed simultaneously under load. */
 class AllKilledIT {
     private static final int SERVERS = 3;
     private static final int ROUNDS = 2;
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(3);
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void nothingAcknowledgedIsMissing() throws Exception {
+    void losesNoAcknowledgedWrite() throws Exception {
         try (ReplicatedCluster cluster =
-                new ReplicatedCluster(folder, SERVERS, "--initial-regions=m")) {
+                new ReplicatedCluster(directory, SERVERS, "--initial-regions=m")) {
             FlareDb first = cluster.client(OPERATION_TIMEOUT);
             Load load = new Load(List.of(first, cluster.client(OPERATION_TIMEOUT)), 7);
             try (load) {

@@ -7,16 +7,17 @@ import java.util.List;
 import java.util.Random;
 
 /**
- * Which crash points a run visits, and at which occurrence. {@code -Dflaredb.it.crashPoints=N}
- * bounds how many of each kind, by chance; {@code -Dflaredb.it.seed=N} repeats a choice.
+ * Randomly chooses the crash points that a run tests and the occurrence at which each one triggers.
+ * {@code -Dflaredb.it.crashPoints=N} limits the number of points per group, and {@code
+ * -Dflaredb.it.seed=N} reproduces a choice.
  *
- * <p>For one thread.
+ * <p>This class is not thread-safe.
  */
 final class CrashPlan {
-    private static final int MOST_OF_A_KIND = Integer.getInteger("flaredb.it.crashPoints", 2);
+    private static final int MAX_POINTS_PER_GROUP = Integer.getInteger("flaredb.it.crashPoints", 2);
 
-    /** A log is written to and applied this often within moments of a load. */
-    private static final int FREQUENT = 300;
+    /** A load reaches this many appends and applies almost immediately. */
+    private static final int MAX_WRITE_PATH_OCCURRENCE = 300;
 
     private final long seed = Long.getLong("flaredb.it.seed", System.nanoTime());
     private final Random random = new Random(seed);
@@ -25,18 +26,21 @@ final class CrashPlan {
         return seed;
     }
 
-    /** Some of these points, in their order; all of them if there are few enough. */
-    List<CrashPoint> some(List<CrashPoint> points) {
+    /**
+     * Returns a random subset of the points, up to the configured limit, in their original order.
+     */
+    List<CrashPoint> sample(List<CrashPoint> points) {
         List<CrashPoint> shuffled = new ArrayList<>(points);
         Collections.shuffle(shuffled, random);
-        List<CrashPoint> chosen = shuffled.subList(0, Math.min(MOST_OF_A_KIND, points.size()));
+        List<CrashPoint> chosen =
+                shuffled.subList(0, Math.min(MAX_POINTS_PER_GROUP, points.size()));
         return points.stream().filter(chosen::contains).toList();
     }
 
     int occurrence(CrashPoint point) {
         return switch (point) {
             case LOG_APPENDING, LOG_APPENDED, APPLYING, APPLIED, ANSWERING ->
-                    1 + random.nextInt(FREQUENT);
+                    1 + random.nextInt(MAX_WRITE_PATH_OCCURRENCE);
             case RECEIVING -> 1 + random.nextInt(5);
             case FLUSHING,
                     FLUSHED,
@@ -68,8 +72,8 @@ final class CrashPlan {
         return random.nextLong();
     }
 
-    @SuppressWarnings("SystemOut") // the run's record, for the person who started it
-    void say(String line) {
+    @SuppressWarnings("SystemOut") // progress output
+    void log(String line) {
         System.out.println("crash-points: " + line + " seed=" + seed);
     }
 }

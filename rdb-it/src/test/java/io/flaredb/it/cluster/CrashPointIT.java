@@ -17,20 +17,17 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Servers that end between any two steps of what they do, under load, and what is found when they
- * come back: all that was acknowledged with its versions, of a batch all or nothing, replicas that
- * hold the same.
+ * Crashes servers at injected crash points under load. After recovery, all acknowledged writes must
+ * exist with their versions, batches must be atomic, and replicas must be consistent.
  */
 class CrashPointIT {
     private static final int SERVERS = 3;
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(3);
 
-    /**
-     * A member that is added must first get all records, and one that leaves may just be starting.
-     */
-    private static final Duration CHANGE_TIMEOUT = Duration.ofSeconds(60);
+    /** A new peer must first receive a snapshot, and a peer being removed may still be starting. */
+    private static final Duration CONF_CHANGE_TIMEOUT = Duration.ofSeconds(60);
 
-    /** Where a server comes while it serves writes. */
+    /** The crash points that a server reaches while it serves writes. */
     private static final List<CrashPoint> SERVING =
             List.of(
                     CrashPoint.LOG_APPENDING,
@@ -44,16 +41,16 @@ class CrashPointIT {
                     CrashPoint.LOG_CUTTING,
                     CrashPoint.LOG_CUT);
 
-    /** Those it comes to only when a log is cut. */
-    private static final Set<CrashPoint> RARE =
+    /** The crash points that a server reaches only during log compaction. */
+    private static final Set<CrashPoint> COMPACTING =
             EnumSet.range(CrashPoint.FLUSHING, CrashPoint.LOG_CUT);
 
     private static final List<CrashPoint> SENDING =
             List.of(CrashPoint.EXPORTING, CrashPoint.HALF_SENT);
 
     /**
-     * Without INSTALL_FETCHED, where each run begins. After the last one the replica is whole and
-     * needs no other's records.
+     * The crash points of a snapshot install, except INSTALL_FETCHED, which every run tests first.
+     * After the last point, the replica is complete and needs no further snapshot.
      */
     private static final List<CrashPoint> INSTALLING =
             List.of(
@@ -66,7 +63,7 @@ class CrashPointIT {
                     CrashPoint.INSTALL_FLUSHED,
                     CrashPoint.INSTALLED);
 
-    /** After the last one there is no replica to remove. */
+    /** The crash points of replica removal. After the last point, the replica no longer exists. */
     private static final List<CrashPoint> REMOVING =
             List.of(
                     CrashPoint.DESTROY_MARKED,
@@ -77,54 +74,54 @@ class CrashPointIT {
 
     private static final List<CrashPoint> ADDING = List.of(CrashPoint.CREATING, CrashPoint.CREATED);
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private final CrashPlan plan = new CrashPlan();
 
     @Test
-    void aServerKeepsWhatItHasAcknowledged() throws Exception {
-        try (ReplicatedCluster cluster = new ReplicatedCluster(folder, 1, LogCutting.OPTION)) {
+    void acknowledgedWritesSurviveCrashesOnTheWritePath() throws Exception {
+        try (ReplicatedCluster cluster = new ReplicatedCluster(directory, 1, LogCutting.OPTION)) {
             FlareDb db = cluster.client(OPERATION_TIMEOUT);
             Load load = new Load(db, plan.nextSeed());
             try (load) {
                 load.awaitWrites(100);
                 load.hold();
                 cluster.kill(0);
-                for (CrashPoint point : plan.some(SERVING)) {
+                for (CrashPoint point : plan.sample(SERVING)) {
                     crashServing(cluster, db, load, point);
                     assertThat(load.findings().all()).as(point + " in " + cluster).isEmpty();
                 }
                 cluster.start(0);
                 load.check(true);
             }
-            plan.say(load.findings().summary());
+            plan.log(load.findings().summary());
             assertThat(load.findings().all()).as(cluster.toString()).isEmpty();
         }
     }
 
-    /** Begins and ends with the load held and no server. */
+    /** The load must be paused and the server stopped on entry. The same holds on return. */
     private void crashServing(ReplicatedCluster cluster, FlareDb db, Load load, CrashPoint point)
             throws Exception {
         int occurrence = plan.occurrence(point);
-        plan.say(point + " " + occurrence);
+        plan.log(point + " " + occurrence);
         cluster.startArmed(0, point, occurrence);
         try {
             load.check(true);
         } catch (FlareDbException e) {
-            plan.say(point + " came while it recovered: " + e.getMessage());
+            plan.log(point + " triggered during recovery: " + e.getMessage());
         }
         load.release();
-        if (RARE.contains(point)) {
-            LogCutting.untilEnd(db, () -> !cluster.isAlive(0));
+        if (COMPACTING.contains(point)) {
+            LogCutting.writeUntilCrash(db, () -> !cluster.isAlive(0));
         }
         cluster.awaitCrash(0);
         load.hold();
     }
 
     @Test
-    void replicasThatAreSentRemovedAndMadeComeToHoldTheSame() throws Exception {
+    void replicasConvergeAfterCrashesDuringSnapshotsAndMembershipChanges() throws Exception {
         try (ReplicatedCluster cluster =
-                new ReplicatedCluster(folder, SERVERS, LogCutting.OPTION)) {
+                new ReplicatedCluster(directory, SERVERS, LogCutting.OPTION)) {
             FlareDb db = cluster.client(OPERATION_TIMEOUT);
             Load load = new Load(db, plan.nextSeed());
             try (load) {
@@ -135,7 +132,7 @@ class CrashPointIT {
                 crashAdding(cluster, db, member);
                 check(cluster, db, load);
             }
-            plan.say(load.findings().summary());
+            plan.log(load.findings().summary());
             assertThat(load.findings().all()).as(cluster.toString()).isEmpty();
         }
     }
@@ -149,34 +146,36 @@ class CrashPointIT {
         assertThat(load.findings().all()).as(cluster.toString()).isEmpty();
     }
 
-    /** Returns the server that crashed while it got its records. */
+    /** Returns the server that crashed while it installed a snapshot. */
     private int crashInstalling(ReplicatedCluster cluster, FlareDb db) throws Exception {
-        int behind = (Replicas.leader(cluster, db, Bytes.EMPTY) + 1) % SERVERS;
-        int sender = (behind + 1) % SERVERS;
+        int lagging = (Replicas.leader(cluster, db, Bytes.EMPTY) + 1) % SERVERS;
+        int sender = (lagging + 1) % SERVERS;
         long region = Replicas.of(db, Bytes.EMPTY).id();
         CrashPoint sending = SENDING.get(Math.floorMod(plan.nextSeed(), SENDING.size()));
-        plan.say(sending.toString());
+        plan.log(sending.toString());
         cluster.kill(sender);
         cluster.startArmed(sender, sending, 1);
-        Replicas.awaitConsistent(cluster, db, SERVERS); // else it could not lead
-        patient(cluster).transferLeader(region, cluster.storeId(sender));
-        cluster.kill(behind);
-        LogCutting.untilDone(db);
+        Replicas.awaitConsistent(
+                cluster, db, SERVERS); // the sender must catch up before it can lead
+        admin(cluster).transferLeader(region, cluster.storeId(sender));
+        cluster.kill(lagging);
+        LogCutting.forceCompaction(db);
 
-        // It comes there once all was sent, so surely after the sender has crashed.
-        cluster.startArmed(behind, CrashPoint.INSTALL_FETCHED, 1);
+        // The receiver reaches this point only after a complete transfer, so the sender crashes
+        // first.
+        cluster.startArmed(lagging, CrashPoint.INSTALL_FETCHED, 1);
         cluster.awaitCrash(sender);
         cluster.start(sender);
-        cluster.awaitCrash(behind);
-        for (CrashPoint point : plan.some(INSTALLING)) {
+        cluster.awaitCrash(lagging);
+        for (CrashPoint point : plan.sample(INSTALLING)) {
             int occurrence = plan.occurrence(point);
-            plan.say(point + " " + occurrence);
-            cluster.startArmed(behind, point, occurrence);
-            cluster.awaitCrash(behind);
+            plan.log(point + " " + occurrence);
+            cluster.startArmed(lagging, point, occurrence);
+            cluster.awaitCrash(lagging);
         }
-        cluster.start(behind);
+        cluster.start(lagging);
         Replicas.awaitConsistent(cluster, db, SERVERS);
-        return behind;
+        return lagging;
     }
 
     private void crashRemoving(ReplicatedCluster cluster, FlareDb db, int leaving)
@@ -184,12 +183,12 @@ class CrashPointIT {
         long region = Replicas.of(db, Bytes.EMPTY).id();
         long store = cluster.storeId(leaving);
         cluster.kill(leaving);
-        List<CrashPoint> points = plan.some(REMOVING);
+        List<CrashPoint> points = plan.sample(REMOVING);
         for (CrashPoint point : points) {
-            plan.say(point.toString());
+            plan.log(point.toString());
             cluster.startArmed(leaving, point, 1);
             if (point == points.getFirst()) {
-                patient(cluster).removePeer(region, store);
+                admin(cluster).removePeer(region, store);
             }
             cluster.awaitCrash(leaving);
         }
@@ -200,22 +199,22 @@ class CrashPointIT {
     private void crashAdding(ReplicatedCluster cluster, FlareDb db, int joining) {
         long region = Replicas.of(db, Bytes.EMPTY).id();
         long store = cluster.storeId(joining);
-        for (CrashPoint point : plan.some(ADDING)) {
-            plan.say(point.toString());
+        for (CrashPoint point : plan.sample(ADDING)) {
+            plan.log(point.toString());
             cluster.kill(joining);
             cluster.startArmed(joining, point, 1);
             try {
                 db.cluster().addPeer(region, store);
             } catch (FlareDbException e) {
-                plan.say("not added: " + e.getMessage());
+                plan.log("addPeer failed: " + e.getMessage());
             }
             cluster.awaitCrash(joining);
             cluster.start(joining);
         }
-        patient(cluster).addPeer(region, store);
+        admin(cluster).addPeer(region, store);
     }
 
-    private static Cluster patient(ReplicatedCluster cluster) {
-        return cluster.client(CHANGE_TIMEOUT).cluster();
+    private static Cluster admin(ReplicatedCluster cluster) {
+        return cluster.client(CONF_CHANGE_TIMEOUT).cluster();
     }
 }

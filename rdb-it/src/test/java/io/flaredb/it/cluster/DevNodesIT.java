@@ -23,18 +23,18 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** {@code flaredb dev --nodes 3}: a cluster of processes in one command. */
+/** Tests {@code flaredb dev --nodes 3}, which starts a multi-process cluster with one command. */
 class DevNodesIT {
-    /** A line of the table: role, store id, address, process id and data folder. */
+    /** A row of the process table: role, store ID, address, PID and data directory. */
     private static final Pattern ROW =
             Pattern.compile("(?m)^(pd|server) +(-|\\d+) +(\\S+:\\d+) +(\\d+) +(\\S+)$");
 
     private static final Bytes KEY = Bytes.utf8("k");
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void servesSurvivesTheLossOfAServerAndKeepsItsDataOverARestart() {
+    void survivesServerLossAndKeepsDataAcrossRestart() {
         try (FlareProcess dev = dev("127.0.0.1:0", "--initial-regions", "g,p")) {
             ReadyLine ready = dev.awaitReady();
             List<MatchResult> rows = rows(dev);
@@ -59,7 +59,7 @@ class DevNodesIT {
 
                 processes.get(2).destroyForcibly();
 
-                // The first may have been sent just when its leader died.
+                // The first put may have been in flight when its leader was killed.
                 await().atMost(FlareProcess.DEADLINE)
                         .ignoreExceptionsInstanceOf(OutcomeUnknownException.class)
                         .untilAsserted(() -> db.raw().put(KEY, Bytes.utf8("after")));
@@ -78,7 +78,7 @@ class DevNodesIT {
             assertThat(processes).noneMatch(ProcessHandle::isAlive);
             assertThat(finished.stderr()).doesNotContain("\tat ").doesNotContain("ERROR");
         }
-        try (FlareProcess dev = dev("127.0.0.1:0"); // now under other addresses
+        try (FlareProcess dev = dev("127.0.0.1:0"); // restarts on different ports
                 FlareDb db = connect(dev.awaitReady())) {
             assertThat(db.raw().get(KEY)).contains(Bytes.utf8("after"));
             assertThat(dev.terminate().exitCode()).isZero();
@@ -86,7 +86,7 @@ class DevNodesIT {
     }
 
     @Test
-    void itsProcessesGetItsOptionsAndEndEvenIfItIsKilled() {
+    void childrenInheritOptionsAndExitWhenParentIsKilled() {
         try (FlareProcess dev = dev("127.0.0.1:0", "--busy-poll=off")) {
             dev.awaitReady();
             List<ProcessHandle> processes = processes(rows(dev));
@@ -96,16 +96,16 @@ class DevNodesIT {
 
             dev.kill();
 
-            await("end of " + processes)
+            await("exit of " + processes)
                     .atMost(FlareProcess.DEADLINE)
                     .until(() -> processes.stream().noneMatch(ProcessHandle::isAlive));
         }
     }
 
     @Test
-    void itEndsWellWithAllItsProcessesAlsoBeforeItIsReady() {
+    void shutsDownCleanlyWhenTerminatedDuringStartup() {
         try (FlareProcess dev = dev("127.0.0.1:0")) {
-            await("a process of " + dev)
+            await("a child process of " + dev)
                     .atMost(FlareProcess.DEADLINE)
                     .pollInterval(Duration.ofMillis(10))
                     .until(() -> !dev.children().isEmpty());
@@ -120,7 +120,7 @@ class DevNodesIT {
     }
 
     @Test
-    void aServerThatCannotStartEndsAllAndIsNamed() throws IOException {
+    void reportsServerThatFailsToStartAndStopsAllProcesses() throws IOException {
         String pdAddress = FreePorts.address();
         try (ServerSocket other = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             String taken = "127.0.0.1:" + other.getLocalPort();
@@ -130,7 +130,7 @@ class DevNodesIT {
                                     "--nodes",
                                     "2",
                                     "--data-dir",
-                                    folder.toString(),
+                                    directory.toString(),
                                     "--pd-addr",
                                     pdAddress,
                                     "--addr",
@@ -145,14 +145,14 @@ class DevNodesIT {
                                     + ": the address is already in use");
             assertThat(dev.stdout()).isEmpty();
         }
-        try (ServerSocket free = new ServerSocket()) { // nothing of it is left
+        try (ServerSocket free = new ServerSocket()) { // binding succeeds only if the PD has exited
             free.bind(
                     new java.net.InetSocketAddress(
                             "127.0.0.1", Integer.parseInt(pdAddress.split(":")[1])));
         }
     }
 
-    private FlareProcess dev(String address, String... more) {
+    private FlareProcess dev(String address, String... extraArguments) {
         List<String> arguments =
                 new ArrayList<>(
                         List.of(
@@ -160,12 +160,12 @@ class DevNodesIT {
                                 "--nodes",
                                 "3",
                                 "--data-dir",
-                                folder.toString(),
+                                directory.toString(),
                                 "--pd-addr",
                                 address,
                                 "--addr",
                                 address));
-        arguments.addAll(List.of(more));
+        arguments.addAll(List.of(extraArguments));
         return FlareProcess.flaredb(arguments.toArray(String[]::new));
     }
 
@@ -185,6 +185,6 @@ class DevNodesIT {
     }
 
     private String data(String name) {
-        return folder.resolve(name).toString();
+        return directory.resolve(name).toString();
     }
 }

@@ -10,33 +10,35 @@ import java.time.Duration;
 import java.util.Random;
 import java.util.function.BooleanSupplier;
 
-/** Makes the log of a region grow until it is cut, while its records stay few. */
+/** Triggers Raft log compaction by writing many log entries to a small number of keys. */
 final class LogCutting {
-    /** For the servers: entries after which the log is cut. */
+    /** The server option that sets the number of log entries between snapshots. */
     static final String OPTION = "--snapshot-after=200";
 
-    /** Two snapshots come after 200 entries each, and only the second cuts the log. */
+    /** Enough entries for two snapshots, because only the second snapshot compacts the log. */
     private static final int ENTRIES = 500;
 
-    private static final int LARGE = 8;
-    private static final int LARGE_BYTES = 256 << 10;
+    private static final int LARGE_VALUES = 8;
+    private static final int LARGE_VALUE_BYTES = 256 << 10;
     private static final Bytes KEY = Bytes.utf8("small");
 
     private LogCutting() {}
 
-    /** Leaves records that are worth a few messages when the region is copied. */
-    static void untilDone(FlareDb db) {
-        byte[] value = new byte[LARGE_BYTES];
-        new Random(1).nextBytes(value); // does not compress
-        for (int i = 0; i < LARGE; i++) {
+    /**
+     * Writes enough entries to compact the log, and enough data for a snapshot of several messages.
+     */
+    static void forceCompaction(FlareDb db) {
+        byte[] value = new byte[LARGE_VALUE_BYTES];
+        new Random(1).nextBytes(value); // incompressible
+        for (int i = 0; i < LARGE_VALUES; i++) {
             put(db, Bytes.utf8("large/" + i), Bytes.wrap(value));
         }
-        for (int i = 0; i < ENTRIES; i++) { // one after the other: each is an entry
+        for (int i = 0; i < ENTRIES; i++) { // sequential, so each put is its own log entry
             put(db, KEY, KEY);
         }
     }
 
-    /** Again until it is done: leaders may change on a busy machine. */
+    /** Retries until the put succeeds, because leadership may change on a loaded machine. */
     private static void put(FlareDb db, Bytes key, Bytes value) {
         await("put")
                 .atMost(FlareProcess.DEADLINE)
@@ -48,17 +50,17 @@ final class LogCutting {
                 });
     }
 
-    /** Writes until a server has ended; what it does not answer is let go. */
-    static void untilEnd(FlareDb db, BooleanSupplier ended) {
-        await("end at a cut of the log")
+    /** Writes until the server has crashed. Failed writes are ignored. */
+    static void writeUntilCrash(FlareDb db, BooleanSupplier crashed) {
+        await("a crash during log compaction")
                 .atMost(FlareProcess.DEADLINE)
                 .pollInterval(Duration.ofMillis(1))
                 .ignoreExceptionsInstanceOf(FlareDbException.class)
                 .until(() -> {
-                    if (!ended.getAsBoolean()) {
+                    if (!crashed.getAsBoolean()) {
                         db.raw().put(KEY, KEY);
                     }
-                    return ended.getAsBoolean();
+                    return crashed.getAsBoolean();
                 });
     }
 }

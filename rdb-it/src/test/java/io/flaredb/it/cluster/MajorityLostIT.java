@@ -22,21 +22,21 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Two of three servers are gone: what still works, what does not, and how that is told. */
+/** Tests which operations succeed, and how the others fail, when two of three servers are down. */
 class MajorityLostIT {
     private static final int SERVERS = 3;
 
-    /** Longer than the others need to elect a leader. */
+    /** Longer than a leader election. */
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(10);
 
-    /** For what is to be refused: waiting longer would change nothing. */
-    private static final Duration BRIEF_TIMEOUT = Duration.ofSeconds(1);
+    /** The timeout for operations that are expected to fail. */
+    private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(1);
 
     private static final Bytes KEY = Bytes.utf8("k");
     private static final Bytes OLD = Bytes.utf8("old");
     private static final Bytes NEW = Bytes.utf8("new");
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @SuppressWarnings("NullAway.Init")
     private ReplicatedCluster cluster;
@@ -46,7 +46,7 @@ class MajorityLostIT {
 
     @BeforeEach
     void start() {
-        cluster = new ReplicatedCluster(folder, SERVERS);
+        cluster = new ReplicatedCluster(directory, SERVERS);
         db = cluster.client(OPERATION_TIMEOUT);
         db.raw().put(KEY, OLD);
         assertThat(db.cas().put(KEY, 0, OLD)).isEqualTo(new CasResult.Swapped(1));
@@ -58,33 +58,36 @@ class MajorityLostIT {
         cluster.close();
     }
 
-    /** The one that is left led before: it must notice that it may not answer any more. */
+    /**
+     * The surviving server was the leader, so it must detect that it can no longer serve requests.
+     */
     @Test
-    void theFormerLeaderAlone() {
-        aloneAndBack(Replicas.leader(cluster, db, KEY));
+    void formerLeaderServesOnlyStaleReadsUntilQuorumReturns() {
+        loseAndRestoreQuorum(Replicas.leader(cluster, db, KEY));
     }
 
     @Test
-    void aFollowerAlone() {
-        aloneAndBack((Replicas.leader(cluster, db, KEY) + 1) % SERVERS);
+    void followerServesOnlyStaleReadsUntilQuorumReturns() {
+        loseAndRestoreQuorum((Replicas.leader(cluster, db, KEY) + 1) % SERVERS);
     }
 
-    private void aloneAndBack(int left) {
-        FlareDb brief = cluster.client(BRIEF_TIMEOUT);
-        CompletableFuture<Void> underWay = brief.raw().async().put(KEY, OLD);
+    private void loseAndRestoreQuorum(int survivor) {
+        FlareDb shortTimeoutClient = cluster.client(SHORT_TIMEOUT);
+        CompletableFuture<Void> inFlight = shortTimeoutClient.raw().async().put(KEY, OLD);
         for (int i = 0; i < SERVERS; i++) {
-            if (i != left) {
+            if (i != survivor) {
                 cluster.kill(i);
             }
         }
-        await().atMost(FlareProcess.DEADLINE).until(underWay::isDone); // whatever its outcome
+        await().atMost(FlareProcess.DEADLINE).until(inFlight::isDone); // any outcome is valid
 
-        refuses(() -> brief.raw().get(KEY));
-        refuses(() -> brief.raw().scan(KeyRange.ALL, 10));
-        refuses(() -> brief.cas().get(KEY));
-        // By now whoever led has noticed, and takes nothing more into its log.
-        refusesInTime(() -> brief.raw().put(Bytes.utf8("other"), NEW));
-        refusesInTime(() -> brief.cas().put(Bytes.utf8("other"), 0, NEW));
+        assertUnavailable(() -> shortTimeoutClient.raw().get(KEY));
+        assertUnavailable(() -> shortTimeoutClient.raw().scan(KeyRange.ALL, 10));
+        assertUnavailable(() -> shortTimeoutClient.cas().get(KEY));
+        // The former leader has stepped down by now and appends nothing more to its log.
+        assertEventuallyUnavailable(() -> shortTimeoutClient.raw().put(Bytes.utf8("other"), NEW));
+        assertEventuallyUnavailable(
+                () -> shortTimeoutClient.cas().put(Bytes.utf8("other"), 0, NEW));
 
         assertThat(db.raw().stale().get(KEY)).contains(OLD);
         assertThat(db.raw().stale().scan(KeyRange.ALL, 10)).contains(new KeyValue(KEY, OLD));
@@ -93,9 +96,9 @@ class MajorityLostIT {
         assertThat(cli.exitCode()).as(cli.toString()).isEqualTo(5);
         assertThat(cluster.cli().run("raw", "get", "k", "--stale").stdout()).isEqualTo("old");
 
-        cluster.start((left + 1) % SERVERS);
+        cluster.start((survivor + 1) % SERVERS);
 
-        await("writes to go on in " + cluster)
+        await("writes to resume in " + cluster)
                 .atMost(FlareProcess.DEADLINE)
                 .until(this::isWritable);
         assertThat(db.raw().get(KEY)).contains(NEW);
@@ -114,12 +117,15 @@ class MajorityLostIT {
         }
     }
 
-    /** A write that is refused late, by a machine that is busy, counts as sent: then once more. */
-    private static void refusesInTime(ThrowingCallable write) {
-        await().atMost(FlareProcess.DEADLINE).untilAsserted(() -> refuses(write));
+    /**
+     * Retries the assertion, because a write that is rejected after its deadline on a loaded
+     * machine has an unknown outcome.
+     */
+    private static void assertEventuallyUnavailable(ThrowingCallable write) {
+        await().atMost(FlareProcess.DEADLINE).untilAsserted(() -> assertUnavailable(write));
     }
 
-    private static void refuses(ThrowingCallable operation) {
+    private static void assertUnavailable(ThrowingCallable operation) {
         assertThatThrownBy(operation).isInstanceOf(UnavailableException.class);
     }
 }

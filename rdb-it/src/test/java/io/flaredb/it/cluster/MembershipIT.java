@@ -15,17 +15,17 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A server joins and another one leaves while clients write. */
+/** Tests adding one server and removing another while clients write. */
 class MembershipIT {
     private static final int SERVERS = 3;
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(20);
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void aServerIsReplacedAndNoOperationFails() throws Exception {
+    void replacesServerWithoutFailedOperations() throws Exception {
         try (ReplicatedCluster cluster =
-                new ReplicatedCluster(folder, SERVERS, "--initial-regions=m")) {
+                new ReplicatedCluster(directory, SERVERS, "--initial-regions=m")) {
             FlareDb db = cluster.client(OPERATION_TIMEOUT);
             Load load = new Load(List.of(db, cluster.client(OPERATION_TIMEOUT)), 3);
             try (load) {
@@ -44,7 +44,7 @@ class MembershipIT {
                     load.awaitWrites(100);
                 }
                 Replicas.awaitConsistent(cluster, db, SERVERS);
-                await("PD, which hears of it by heartbeats, to know")
+                await("region heartbeats to report the new peers to the PD")
                         .atMost(FlareProcess.DEADLINE)
                         .until(() ->
                                 db.cluster().regions().stream()
@@ -58,7 +58,7 @@ class MembershipIT {
                 assertThat(stopped.exitCode()).as(stopped.toString()).isZero();
                 assertThat(stopped.stderr()).doesNotContain("calls still open");
 
-                for (RegionInfo region : regions) { // the one that joined can lead
+                for (RegionInfo region : regions) { // the new server must be able to lead
                     db.cluster().transferLeader(region.id(), joining);
                 }
                 load.awaitWrites(500);
@@ -69,10 +69,12 @@ class MembershipIT {
                         .isZero();
                 load.release();
                 Replicas.awaitConsistent(cluster, db, SERVERS);
-                String gone = Long.toUnsignedString(cluster.storeId(leaving));
-                await("the server that has left to count as silent")
+                String removedStoreId = Long.toUnsignedString(cluster.storeId(leaving));
+                await("the PD to consider the stopped store down")
                         .atMost(FlareProcess.DEADLINE)
-                        .until(() -> cluster.cli().run("store", "remove", gone).exitCode() == 0);
+                        .until(() ->
+                                cluster.cli().run("store", "remove", removedStoreId).exitCode()
+                                        == 0);
                 assertThat(db.cluster().stores()).hasSize(SERVERS);
             }
             assertThat(load.findings().all()).as(cluster.toString()).isEmpty();

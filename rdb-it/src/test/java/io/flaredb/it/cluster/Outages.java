@@ -10,7 +10,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 
-/** How long one client's writes stood still each time that a server was killed. */
+/** Measures how long writes are unavailable to one client after each server kill. */
 final class Outages {
     private final String name;
     private final FlareDb db;
@@ -18,8 +18,11 @@ final class Outages {
     private final List<Duration> durations = new ArrayList<>();
 
     /**
-     * @param db knows where the region is, as a client does that is at work
-     * @param key written to find out; in the region that loses a replica
+     * Creates a meter.
+     *
+     * @param db a client whose region cache is already populated, like that of a running
+     *     application
+     * @param key the key to write; it must be in the region that loses a replica
      */
     Outages(String name, FlareDb db, Bytes key) {
         this.name = name;
@@ -28,16 +31,16 @@ final class Outages {
     }
 
     /**
-     * Does something that ends a server; returns the time from its end to the acknowledgement of a
-     * write that was begun after it.
+     * Runs an action that kills a server. Returns the time from the kill until a write that started
+     * after the kill is acknowledged.
      */
-    Duration after(Runnable kill) {
+    Duration measure(Runnable kill) {
         db.raw().put(key, Bytes.utf8("before"));
         kill.run();
         long killedNanos = System.nanoTime();
         while (!isAcknowledged()) {
             if (System.nanoTime() - killedNanos > FlareProcess.DEADLINE.toNanos()) {
-                throw new AssertionError(name + ": writes do not go on");
+                throw new AssertionError(name + ": writes did not resume");
             }
         }
         Duration outage = Duration.ofNanos(System.nanoTime() - killedNanos);
@@ -54,14 +57,16 @@ final class Outages {
         }
     }
 
-    /** One line for a person: how many, the median and the worst. */
+    /**
+     * Returns a one-line summary with the number of outages and their median and maximum duration.
+     */
     String summary() {
         if (durations.isEmpty()) {
             return name + ": none";
         }
         List<Duration> sorted = new ArrayList<>(durations);
         Collections.sort(sorted);
-        return "%s: %d, median %d ms, worst %d ms"
+        return "%s: %d, median %d ms, max %d ms"
                 .formatted(
                         name,
                         sorted.size(),

@@ -18,11 +18,11 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Collectors;
 import org.awaitility.core.ConditionTimeoutException;
 
-/** Where a cluster's regions are, and whether their replicas hold the same. */
+/** Looks up regions and their leaders, and checks that replicas are consistent. */
 public final class Replicas {
     private Replicas() {}
 
-    /** The region that holds a key. */
+    /** Returns the region that contains the key. */
     public static RegionInfo of(FlareDb db, Bytes key) {
         return db.cluster().regions().stream()
                 .filter(region -> region.range().contains(key))
@@ -30,7 +30,7 @@ public final class Replicas {
                 .orElseThrow();
     }
 
-    /** The server that leads the region of a key; waits until there is one. */
+    /** Waits until the key's region has a leader and returns the leader's server index. */
     public static int leader(ReplicatedCluster cluster, FlareDb db, Bytes key) {
         await("leader of " + key + " in " + cluster)
                 .atMost(FlareProcess.DEADLINE)
@@ -39,12 +39,11 @@ public final class Replicas {
     }
 
     /**
-     * Waits until each region has so many replicas, all of which can be asked, and which hold the
-     * same.
+     * Waits until every region has the given number of replicas, all reachable and consistent.
      *
-     * @param cluster named in the error
-     * @throws AssertionError at once if two replicas differ, for that never passes; with a {@link
-     *     ConditionTimeoutException} as its cause if time ends
+     * @param cluster included in the failure message
+     * @throws AssertionError immediately if two replicas differ, because divergence is permanent;
+     *     or, with a {@link ConditionTimeoutException} as its cause, if the wait times out
      */
     public static void awaitConsistent(Object cluster, FlareDb db, int replicas) {
         AtomicReference<List<String>> last = new AtomicReference<>(List.of());
@@ -58,9 +57,9 @@ public final class Replicas {
     }
 
     /**
-     * Whether each region has so many replicas, all of which can be asked, and which hold the same.
+     * Returns whether every region has the given number of replicas, all reachable and consistent.
      *
-     * @param last is told what was found
+     * @param last receives the check results, for use in failure messages
      * @throws AssertionError if two replicas differ
      */
     public static boolean areConsistent(
@@ -75,14 +74,14 @@ public final class Replicas {
                 all &= check.isConsistent() && check.replicas().size() == replicas;
             }
         } catch (FlareDbException e) {
-            found.add(e.toString()); // say that the leader has just changed
+            found.add(e.toString()); // for example, the leader has just changed
             all = false;
         }
         last.set(found);
         return all && !found.isEmpty();
     }
 
-    /** What the replicas that answered hold: one element if they hold the same. */
+    /** Returns the distinct checksums and key counts of the replicas that responded. */
     private static Set<Computed> contents(RegionCheck check) {
         return check.replicas().stream()
                 .filter(Computed.class::isInstance)

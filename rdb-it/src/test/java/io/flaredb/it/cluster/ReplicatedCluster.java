@@ -22,58 +22,63 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A PD and several servers, each a process under an address that stays the same over restarts. The
- * servers are counted from 0. Regions have as many replicas as there were servers at the start.
+ * A cluster of one PD process and several server processes, which keep their addresses across
+ * restarts. Servers are indexed from 0. The replication factor equals the initial number of
+ * servers.
  *
- * <p>For one thread.
+ * <p>This class is not thread-safe.
  */
 public final class ReplicatedCluster implements AutoCloseable {
-    private final Path folder;
-    private final List<String> arguments = new ArrayList<>(); // of each server
+    private final Path directory;
+    private final List<String> arguments = new ArrayList<>(); // common to all servers
     private final String pdAddress;
-    private final Place pdPlace;
+    private final Place pdSpec;
     private FlareProcess pd;
     private final List<Server> servers = new ArrayList<>();
     private final List<FlareDb> clients = new ArrayList<>();
 
-    /** One server, whether or not it runs. */
+    /** A server, which may be running or stopped. */
     private static final class Server {
-        private final Place place;
+        private final Place spec;
         private @Nullable FlareProcess process;
         private long storeId;
 
-        Server(Place place) {
-            this.place = place;
+        Server(Place spec) {
+            this.spec = spec;
         }
 
         FlareProcess running() {
             FlareProcess running = process;
             if (running == null) {
-                throw new IllegalStateException("the server at " + place + " does not run");
+                throw new IllegalStateException("the server at " + spec + " is not running");
             }
             return running;
         }
     }
 
     /**
-     * Starts PD and servers on this machine, and waits until all are ready.
+     * Starts the PD and the servers on loopback addresses and waits until all are ready.
      *
-     * @param folder where the data folders are made
-     * @param options of all servers, besides those that make them servers of this cluster
+     * @param directory the parent of the data directories
+     * @param options additional command-line options for every server
      */
-    public ReplicatedCluster(Path folder, int servers, String... options) {
-        this(folder, Place.local(folder.resolve("pd")), locally(folder, servers), options);
+    public ReplicatedCluster(Path directory, int servers, String... options) {
+        this(
+                directory,
+                Place.local(directory.resolve("pd")),
+                localSpecs(directory, servers),
+                options);
     }
 
     /**
-     * Starts PD and servers where they belong, and waits until all are ready.
+     * Starts the PD and the servers with the given settings and waits until all are ready.
      *
-     * @param folder where the data folders of servers are made that are added later
-     * @param options of all servers, besides those that make them servers of this cluster
+     * @param directory the parent of the data directories of servers that are added later
+     * @param options additional command-line options for every server
      */
-    public ReplicatedCluster(Path folder, Place pd, List<Place> servers, String... options) {
-        this.folder = folder;
-        this.pdPlace = pd;
+    public ReplicatedCluster(Path directory, Place pd, List<Place> servers, String... options) {
+        this.directory = directory;
+        this.pdSpec = pd;
         this.pdAddress = pd.address();
         this.arguments.addAll(
                 List.of(
@@ -86,7 +91,7 @@ public final class ReplicatedCluster implements AutoCloseable {
         this.pd = pd.start(List.of("pd"));
         try {
             this.pd.awaitReady();
-            servers.forEach(place -> this.servers.add(new Server(place)));
+            servers.forEach(spec -> this.servers.add(new Server(spec)));
             startAll();
         } catch (RuntimeException | Error e) {
             close();
@@ -94,20 +99,20 @@ public final class ReplicatedCluster implements AutoCloseable {
         }
     }
 
-    private static List<Place> locally(Path folder, int servers) {
+    private static List<Place> localSpecs(Path directory, int servers) {
         return IntStream.range(0, servers)
-                .mapToObj(i -> Place.local(folder.resolve("server-" + i)))
+                .mapToObj(i -> Place.local(directory.resolve("server-" + i)))
                 .toList();
     }
 
-    /** Ends PD as {@code kill -9} does, starts it again and waits until it is ready. */
+    /** Kills the PD with SIGKILL, restarts it and waits until it is ready. */
     public void restartPd() {
         pd.kill();
-        pd = pdPlace.start(List.of("pd"));
+        pd = pdSpec.start(List.of("pd"));
         pd.awaitReady();
     }
 
-    /** Starts the servers that do not run, at once, and waits until they are ready. */
+    /** Starts all stopped servers concurrently and waits until they are ready. */
     public void startAll() {
         List<Server> starting = servers.stream().filter(each -> each.process == null).toList();
         starting.forEach(this::launch);
@@ -120,7 +125,7 @@ public final class ReplicatedCluster implements AutoCloseable {
         awaitReady(servers.get(index));
     }
 
-    /** Starts a server and waits until it is ready, or has ended without: it then is down. */
+    /** Starts a server. Returns empty once it is ready, or its result if it exits first. */
     public Optional<Finished> tryStart(int index) {
         Server server = servers.get(index);
         launch(server);
@@ -132,12 +137,12 @@ public final class ReplicatedCluster implements AutoCloseable {
     }
 
     /**
-     * Starts a server that ends by itself when it comes to a point for the {@code occurrence}th
-     * time, and waits until it serves or has ended; then {@link #awaitCrash}.
+     * Starts a server that crashes when it reaches {@code point} for the {@code occurrence}th time,
+     * and waits until it is ready or has exited. Call {@link #awaitCrash} afterwards.
      */
     void startArmed(int index, CrashPoint point, int occurrence) {
         Server server = servers.get(index);
-        server.process = server.place.with(armed(point, occurrence)).start(arguments);
+        server.process = server.spec.with(armed(point, occurrence)).start(arguments);
         if (server.running().isReadyBeforeItEnds()) {
             awaitReady(server);
         }
@@ -148,66 +153,67 @@ public final class ReplicatedCluster implements AutoCloseable {
     }
 
     /**
-     * Waits until a server has ended at the point it was started for.
+     * Waits for a server to exit at its crash point.
      *
-     * @throws AssertionError if it has ended otherwise
+     * @throws AssertionError if it exits for another reason
      */
     void awaitCrash(int index) {
         Finished finished = awaitEnd(index);
         if (finished.exitCode() != CrashPoint.EXIT_CODE) {
-            throw new AssertionError("ended, but at no crash point: " + finished);
+            throw new AssertionError(
+                    "the server exited without reaching a crash point: " + finished);
         }
     }
 
-    /** Waits until a server has ended by itself. */
+    /** Waits for a server to exit on its own. */
     public Finished awaitEnd(int index) {
         Finished finished = servers.get(index).running().awaitExit();
         servers.get(index).process = null;
         return finished;
     }
 
-    /** Whether a server runs. */
+    /** Returns whether the server's process is alive. */
     public boolean isAlive(int index) {
         FlareProcess process = servers.get(index).process;
         return process != null && process.isAlive();
     }
 
     private void launch(Server server) {
-        server.process = server.place.start(arguments);
+        server.process = server.spec.start(arguments);
     }
 
     private static void awaitReady(Server server) {
         server.storeId = Long.parseUnsignedLong(server.running().awaitReady().after("store"));
     }
 
-    /** Starts one more server, with no data; returns its index. */
+    /** Starts an additional server with an empty data directory and returns its index. */
     public int add() {
-        servers.add(new Server(Place.local(folder.resolve("server-" + servers.size()))));
+        servers.add(new Server(Place.local(directory.resolve("server-" + servers.size()))));
         start(servers.size() - 1);
         return servers.size() - 1;
     }
 
-    /** Ends a server as {@code kill -9} does. */
+    /** Kills a server with SIGKILL. */
     public void kill(int index) {
         servers.get(index).running().kill();
         servers.get(index).process = null;
     }
 
-    /** Ends all servers as {@code kill -9} does, one right after the other. */
+    /** Kills all servers with SIGKILL in quick succession. */
     public void killAll() {
         for (int i = 0; i < servers.size(); i++) {
             kill(i);
         }
     }
 
-    /** Asks a server to end and waits until it has. */
+    /** Sends SIGTERM to a server and waits for it to exit. */
     public Finished stop(int index) {
         Finished finished = servers.get(index).running().terminate();
         servers.get(index).process = null;
         return finished;
     }
 
-    /** Deletes all data of a server that does not run. */
+    /** Deletes the data directory of a stopped server. */
     public void wipe(int index) {
         try (Stream<Path> files = Files.walk(data(index))) {
             for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
@@ -218,31 +224,31 @@ public final class ReplicatedCluster implements AutoCloseable {
         }
     }
 
-    /** The data folder of a server. */
+    /** Returns the data directory of a server. */
     public Path data(int index) {
-        return servers.get(index).place.data();
+        return servers.get(index).spec.data();
     }
 
-    /** The id under which PD knew a server when it was last started. */
+    /** Returns the store ID from the server's most recent ready line. */
     public long storeId(int index) {
         return servers.get(index).storeId;
     }
 
-    /** The server that PD knows by this id. */
+    /** Returns the index of the server with the given store ID. */
     public int server(long storeId) {
         for (int i = 0; i < servers.size(); i++) {
             if (servers.get(i).storeId == storeId) {
                 return i;
             }
         }
-        throw new IllegalStateException("no server is store " + Long.toUnsignedString(storeId));
+        throw new IllegalStateException("no server has store ID " + Long.toUnsignedString(storeId));
     }
 
     public int size() {
         return servers.size();
     }
 
-    /** What a running server has written to its standard error. */
+    /** Returns the standard error of a running server. */
     public String log(int index) {
         return servers.get(index).running().stderr();
     }
@@ -251,14 +257,14 @@ public final class ReplicatedCluster implements AutoCloseable {
         return new Cli(pdAddress);
     }
 
-    /** A new client, closed with the cluster. */
+    /** Creates a client that is closed when the cluster is closed. */
     public FlareDb client(Duration timeout) {
         FlareDb client = FlareDb.connect(pdAddress, FlareDbOptions.defaults().withTimeout(timeout));
         clients.add(client);
         return client;
     }
 
-    /** All that the processes have told, for the message of a test that fails. */
+    /** Returns the output of all processes, for use in failure messages. */
     @Override
     public String toString() {
         StringBuilder text = new StringBuilder("PD: ").append(pd);

@@ -16,28 +16,30 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Servers that miss so much that the others have cut their log meanwhile: they get the whole region
- * from another one.
+ * Tests that a server catches up from a snapshot when the log entries that it missed have been
+ * compacted.
  */
 class SnapshotCatchUpIT {
     private static final int WRITES = Integer.getInteger("flaredb.it.missedWrites", 10_000);
 
-    /** The log is cut each time when it has grown by 64 MiB, up to where it was cut before. */
+    /**
+     * Enough for two compactions. The log is compacted every 64 MiB, up to the previous snapshot.
+     */
     private static final long MISSED_BYTES = 160L << 20;
 
     private static final int SERVERS = 3;
     private static final int IN_FLIGHT = 128;
 
-    /** More than can be under way when a leader changes, some times over. */
-    private static final int MOST_FAILURES = 4 * IN_FLIGHT;
+    /** Allows for all in-flight writes to fail during several leader changes. */
+    private static final int MAX_FAILURES = 4 * IN_FLIGHT;
 
     private static final Bytes KEY = Bytes.utf8("k");
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void aServerThatWasDownAndOneThatLostItsDataHoldTheSameAsTheOthers() throws Exception {
-        try (ReplicatedCluster cluster = new ReplicatedCluster(folder, SERVERS)) {
+    void laggingAndWipedServersCatchUpFromSnapshots() throws Exception {
+        try (ReplicatedCluster cluster = new ReplicatedCluster(directory, SERVERS)) {
             FlareDb db = cluster.client(Duration.ofSeconds(20));
             db.raw().put(KEY, KEY);
             db.cas().put(KEY, 0, KEY);
@@ -53,19 +55,19 @@ class SnapshotCatchUpIT {
             assertInstalled(cluster, down);
 
             int wiped = (Replicas.leader(cluster, db, KEY) + 1) % SERVERS;
-            long before = cluster.storeId(wiped);
+            long oldStoreId = cluster.storeId(wiped);
             cluster.kill(wiped);
             cluster.wipe(wiped);
             db.raw().put(KEY, Bytes.utf8("written while two were left"));
 
             cluster.start(wiped);
 
-            await("place of the wiped store in " + cluster)
+            await("replacement of the wiped store in " + cluster)
                     .atMost(FlareProcess.DEADLINE)
                     .untilAsserted(() ->
                             assertThat(Replicas.of(db, KEY).peerStoreIds())
                                     .contains(cluster.storeId(wiped))
-                                    .doesNotContain(before));
+                                    .doesNotContain(oldStoreId));
             Replicas.awaitConsistent(cluster, db, SERVERS);
             assertInstalled(cluster, wiped);
             db.cluster().transferLeader(Replicas.of(db, KEY).id(), cluster.storeId(wiped));
@@ -78,33 +80,33 @@ class SnapshotCatchUpIT {
     }
 
     /**
-     * Many small or few large values; they don't compress. On a busy machine the leader may change
-     * meanwhile, so what was not acknowledged is written once more.
+     * Writes incompressible values. Failed writes are retried at the end, because leadership may
+     * change on a loaded machine.
      */
     private static void write(ReplicatedCluster cluster, FlareDb db, int valueBytes)
             throws InterruptedException {
         Random random = new Random(1);
         Semaphore window = new Semaphore(IN_FLIGHT);
-        Queue<Bytes> again = new ConcurrentLinkedQueue<>();
+        Queue<Bytes> failedKeys = new ConcurrentLinkedQueue<>();
         for (int i = 0; i < WRITES; i++) {
             byte[] value = new byte[valueBytes];
             random.nextBytes(value);
             Bytes key = Bytes.utf8("missed/" + i);
             window.acquire();
-            if (again.size() > MOST_FAILURES) { // each waits its timeout: that would take for ever
-                throw new AssertionError("nobody takes writes: " + cluster);
+            if (failedKeys.size() > MAX_FAILURES) { // fail fast; each failure takes a full timeout
+                throw new AssertionError("too many writes failed: " + cluster);
             }
             db.raw()
                     .async()
                     .put(key, Bytes.wrap(value))
                     .whenComplete((done, failure) -> {
                         if (failure != null) {
-                            again.add(key);
+                            failedKeys.add(key);
                         }
                         window.release();
                     });
         }
         window.acquire(IN_FLIGHT);
-        again.forEach(key -> db.raw().put(key, key));
+        failedKeys.forEach(key -> db.raw().put(key, key));
     }
 }

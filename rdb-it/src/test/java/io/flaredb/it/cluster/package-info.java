@@ -1,7 +1,7 @@
 /**
- * Clusters of several servers, each a process of its own, that lose some of them, get new ones, and
- * must neither lose nor invent anything. {@link io.flaredb.it.cluster.ReplicatedCluster} runs them;
- * one thread, the test's, owns it.
+ * Tests of multi-process clusters under server crashes, membership changes, clock jumps and network
+ * partitions. {@link io.flaredb.it.cluster.ReplicatedCluster} manages the processes and is owned by
+ * the test thread.
  */
 @NullMarked
 package io.flaredb.it.cluster;

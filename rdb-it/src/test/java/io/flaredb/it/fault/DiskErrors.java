@@ -12,20 +12,20 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * Writes and syncs of one process that fail while it runs, by a library loaded before libc ({@code
- * diskerrors.c}, which says what is hit). Reads go on.
+ * Injects write and sync errors into a running process through the {@code LD_PRELOAD} library
+ * {@code diskerrors.c}. Reads are not affected.
  *
- * <p>Not libfiu: it fails the writes to sockets and to stderr too, so a process under it ends
- * without a word.
+ * <p>libfiu is unsuitable because it also fails writes to sockets and stderr, so the process would
+ * exit without an error message.
  *
- * <p>For several threads.
+ * <p>This class is thread-safe.
  */
 public final class DiskErrors {
-    /** How a disk refuses. */
+    /** The error that a failed call returns. */
     public enum Refusal {
-        /** The device is broken: EIO. */
+        /** EIO: the device has failed. */
         IO_ERROR(5),
-        /** The file system is full: ENOSPC. */
+        /** ENOSPC: the file system is full. */
         NO_SPACE(28);
 
         private final int errno;
@@ -35,84 +35,84 @@ public final class DiskErrors {
         }
     }
 
-    private static final int WRITE_ERRNO_AT = 0;
-    private static final int SYNC_ERRNO_AT = 4;
-    private static final int FAILED_WRITES_AT = 8;
-    private static final int FAILED_SYNCS_AT = 12;
+    private static final int WRITE_ERRNO_OFFSET = 0;
+    private static final int SYNC_ERRNO_OFFSET = 4;
+    private static final int FAILED_WRITES_OFFSET = 8;
+    private static final int FAILED_SYNCS_OFFSET = 12;
     private static final int CONTROL_BYTES = 16;
 
     private final Path preload;
     private final Path control;
-    private final Path dataFolder;
+    private final Path dataDirectory;
 
-    private DiskErrors(Path preload, Path control, Path dataFolder) {
+    private DiskErrors(Path preload, Path control, Path dataDirectory) {
         this.preload = preload;
         this.control = control;
-        this.dataFolder = dataFolder;
+        this.dataDirectory = dataDirectory;
     }
 
-    /** What the machine lacks for this, if anything. */
+    /** Describes the missing prerequisite, or returns empty if this machine can inject errors. */
     public static Optional<String> missing() {
         return PreloadLibrary.missing();
     }
 
     /**
-     * Errors for one process, none at first.
+     * Creates an error injector for one process. No errors are enabled initially.
      *
-     * @param folder where the library and its control file are put
-     * @param dataFolder the folder whose files are hit; made if absent
+     * @param directory where the library and its control file are created
+     * @param dataDirectory the directory whose files are affected; created if it does not exist
      */
-    public static DiskErrors create(Path folder, Path dataFolder) {
+    public static DiskErrors create(Path directory, Path dataDirectory) {
         try {
-            Path control = Files.write(folder.resolve("diskerrors"), new byte[CONTROL_BYTES]);
-            // The library sees files by the names that the kernel has for them.
-            Path data = Files.createDirectories(dataFolder).toRealPath();
-            return new DiskErrors(PreloadLibrary.compile("diskerrors", folder), control, data);
+            Path control = Files.write(directory.resolve("diskerrors"), new byte[CONTROL_BYTES]);
+            // The preload library compares canonical paths, as reported by the kernel.
+            Path data = Files.createDirectories(dataDirectory).toRealPath();
+            return new DiskErrors(PreloadLibrary.compile("diskerrors", directory), control, data);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    /** The environment of the process. */
+    /** Returns the environment variables with which the target process must be started. */
     public Map<String, String> environment() {
         return Map.of(
                 "LD_PRELOAD",
                 preload.toString(),
                 "FLAREDB_DISKERRORS_DIR",
-                dataFolder.toString(),
+                dataDirectory.toString(),
                 "FLAREDB_DISKERRORS_CONTROL",
                 control.toString());
     }
 
-    /** From now on writes fail with EIO. */
+    /** Makes all subsequent writes fail with EIO. */
     public void failWrites() {
         failWrites(Refusal.IO_ERROR);
     }
 
-    /** From now on writes fail. */
-    public void failWrites(Refusal refusal) {
-        set(WRITE_ERRNO_AT, refusal.errno);
+    /** Makes all subsequent writes fail with the given error. */
+    public void failWrites(Refusal error) {
+        set(WRITE_ERRNO_OFFSET, error.errno);
     }
 
-    /** From now on syncs (fsync, fdatasync) fail with EIO. */
+    /** Makes all subsequent calls to fsync and fdatasync fail with EIO. */
     public void failSyncs() {
-        set(SYNC_ERRNO_AT, Refusal.IO_ERROR.errno);
+        set(SYNC_ERRNO_OFFSET, Refusal.IO_ERROR.errno);
     }
 
-    /** From now on all works again. */
+    /** Stops injecting errors. */
     public void heal() {
-        set(WRITE_ERRNO_AT, 0);
-        set(SYNC_ERRNO_AT, 0);
+        set(WRITE_ERRNO_OFFSET, 0);
+        set(SYNC_ERRNO_OFFSET, 0);
     }
 
-    /** How many writes have failed so far. */
+    /** Returns the number of injected write errors. */
     public int failedWrites() {
-        return get(FAILED_WRITES_AT);
+        return get(FAILED_WRITES_OFFSET);
     }
 
-    /** How many syncs have failed so far. */
+    /** Returns the number of injected sync errors. */
     public int failedSyncs() {
-        return get(FAILED_SYNCS_AT);
+        return get(FAILED_SYNCS_OFFSET);
     }
 
     private void set(int offset, int value) {

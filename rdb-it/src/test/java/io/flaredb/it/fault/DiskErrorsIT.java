@@ -19,20 +19,20 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The disk of the server that leads fails, under load. */
+/** Tests a three-node cluster under load while the leader's disk returns I/O errors. */
 class DiskErrorsIT {
     private static final int SERVERS = 3;
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(10);
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private final List<DiskErrors> disks = new ArrayList<>();
 
     @Test
-    void theServerEndsTheOthersGoOnAndNothingIsLost() throws Exception {
+    void leaderExitsOnDiskErrorAndClusterLosesNoWrites() throws Exception {
         DiskErrors.missing().ifPresent(Needs::missing);
         try (ReplicatedCluster cluster =
-                new ReplicatedCluster(folder, Place.local(folder.resolve("pd")), places())) {
+                new ReplicatedCluster(directory, Place.local(directory.resolve("pd")), specs())) {
             FlareDb db = cluster.client(OPERATION_TIMEOUT);
             Load load = new Load(List.of(db, cluster.client(OPERATION_TIMEOUT)), 11);
             try (load) {
@@ -49,21 +49,21 @@ class DiskErrorsIT {
     }
 
     @Test
-    void hitsOnlyFilesOfTheFolder() throws IOException {
+    void injectsErrorsOnlyUnderTheDataDirectory() throws IOException {
         DiskErrors.missing().ifPresent(Needs::missing);
         DiskErrors disk = disk(0);
-        Path hit = folder.resolve("server-0/file");
+        Path affected = directory.resolve("server-0/file");
         disk.failWrites(DiskErrors.Refusal.NO_SPACE);
 
-        Finished finished = write(disk, hit, folder.resolve("other"));
+        Finished finished = write(disk, affected, directory.resolve("other"));
 
         assertThat(finished.stderr()).contains("No space left on device");
-        assertThat(hit).hasContent("12"); // half of it
-        assertThat(folder.resolve("other")).hasContent("1234");
+        assertThat(affected).hasContent("12"); // a failed write leaves half of its data
+        assertThat(directory.resolve("other")).hasContent("1234");
 
         disk.heal();
-        assertThat(write(disk, hit, folder.resolve("other")).stderr()).isEmpty();
-        assertThat(hit).hasContent("1234");
+        assertThat(write(disk, affected, directory.resolve("other")).stderr()).isEmpty();
+        assertThat(affected).hasContent("1234");
     }
 
     private static Finished write(DiskErrors disk, Path first, Path second) {
@@ -74,7 +74,7 @@ class DiskErrorsIT {
     }
 
     private interface Fault {
-        void strike(DiskErrors disk);
+        void inject(DiskErrors disk);
     }
 
     private DiskErrors failLeader(ReplicatedCluster cluster, FlareDb db, Load load, Fault fault)
@@ -83,11 +83,11 @@ class DiskErrorsIT {
         int leader = leader(cluster, db);
         DiskErrors disk = disks.get(leader);
 
-        fault.strike(disk);
+        fault.inject(disk);
 
-        Finished end = cluster.awaitEnd(leader);
-        assertThat(end.exitCode()).as(end.toString()).isEqualTo(1);
-        assertThat(end.stderr()).containsPattern("flaredb: cannot go on: .*Input/output error");
+        Finished exit = cluster.awaitEnd(leader);
+        assertThat(exit.exitCode()).as(exit.toString()).isEqualTo(1);
+        assertThat(exit.stderr()).containsPattern("flaredb: cannot go on: .*Input/output error");
         load.awaitWrites(200);
         disk.heal();
         cluster.start(leader);
@@ -105,22 +105,22 @@ class DiskErrorsIT {
         return cluster.server(db.cluster().regions().getFirst().leaderStoreId().orElseThrow());
     }
 
-    private List<Place> places() throws IOException {
-        List<Place> places = new ArrayList<>();
+    private List<Place> specs() throws IOException {
+        List<Place> specs = new ArrayList<>();
         for (int i = 0; i < SERVERS; i++) {
             DiskErrors disk = disk(i);
             disks.add(disk);
-            places.add(Place.local(data(i)).with(disk.environment()));
+            specs.add(Place.local(data(i)).with(disk.environment()));
         }
-        return places;
+        return specs;
     }
 
     private DiskErrors disk(int server) throws IOException {
-        Path control = Files.createDirectories(folder.resolve("control-" + server));
+        Path control = Files.createDirectories(directory.resolve("control-" + server));
         return DiskErrors.create(control, data(server));
     }
 
     private Path data(int server) {
-        return folder.resolve("server-" + server);
+        return directory.resolve("server-" + server);
     }
 }

@@ -12,13 +12,13 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * The wall clock of one process, set forward and back while it runs, by a library loaded before
- * libc ({@code fakeclock.c}). Clocks that only measure ({@code System.nanoTime}, timeouts) are not
- * touched, as on a machine whose clock is set.
+ * Shifts the wall clock of a running process through the {@code LD_PRELOAD} library {@code
+ * fakeclock.c}. The monotonic clock ({@code System.nanoTime}, timeouts) is not affected, just as
+ * when an operator sets the system time.
  *
- * <p>Not libfaketime: under it a JVM is ten times slower.
+ * <p>libfaketime is unsuitable because it makes a JVM ten times slower.
  *
- * <p>For several threads.
+ * <p>This class is thread-safe.
  */
 public final class FakeClock {
     private final Path preload;
@@ -29,33 +29,34 @@ public final class FakeClock {
         this.control = control;
     }
 
-    /** What the machine lacks for this, if anything. */
+    /** Describes the missing prerequisite, or returns empty if this machine can shift clocks. */
     public static Optional<String> missing() {
         return PreloadLibrary.missing();
     }
 
     /**
-     * A clock that is right at first.
+     * Creates a clock with an offset of zero.
      *
-     * @param folder where the library and its control file are put; one for each clock
+     * @param directory where the library and its control file are created; must be unique per clock
      */
-    public static FakeClock create(Path folder) {
+    public static FakeClock create(Path directory) {
         FakeClock clock =
                 new FakeClock(
-                        PreloadLibrary.compile("fakeclock", folder), folder.resolve("fakeclock"));
+                        PreloadLibrary.compile("fakeclock", directory),
+                        directory.resolve("fakeclock"));
         clock.set(Duration.ZERO);
         return clock;
     }
 
-    /** The environment of the process. */
+    /** Returns the environment variables with which the target process must be started. */
     public Map<String, String> environment() {
         return Map.of(
                 "LD_PRELOAD", preload.toString(), "FLAREDB_FAKECLOCK_CONTROL", control.toString());
     }
 
     /**
-     * From now on the clock is so much ahead of the true one, or behind if negative, which it may
-     * be by up to a few years. Holds for later starts of the process too.
+     * Sets the offset from the real clock. A negative offset sets the clock back, by at most a few
+     * years. The offset also applies after the process restarts.
      */
     public void set(Duration offset) {
         ByteBuffer bytes = ByteBuffer.allocate(Long.BYTES).order(ByteOrder.nativeOrder());

@@ -21,17 +21,17 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Clocks that jump under a cluster. */
+/** Tests a cluster while the wall clocks of the PD and the servers jump forward and backward. */
 class FakeClockIT {
     private static final int SERVERS = 3;
-    private static final int COUNTER_BITS = 18;
-    private static final long ALMOST_A_DAY = Duration.ofHours(23).toMillis();
+    private static final int LOGICAL_BITS = 18;
+    private static final long ALMOST_A_DAY_MILLIS = Duration.ofHours(23).toMillis();
     private static final Bytes KEY = Bytes.utf8("k");
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void timestampsOnlyRiseAndSwapsGoOn() throws IOException {
+    void timestampsStayMonotonicAndCasSucceedsAcrossClockJumps() throws IOException {
         FakeClock.missing().ifPresent(Needs::missing);
         FakeClock pdClock = clock("pd-clock");
         List<FakeClock> clocks = new ArrayList<>();
@@ -39,18 +39,21 @@ class FakeClockIT {
         for (int i = 0; i < SERVERS; i++) {
             clocks.add(clock("clock-" + i));
             servers.add(
-                    Place.local(folder.resolve("server-" + i)).with(clocks.get(i).environment()));
+                    Place.local(directory.resolve("server-" + i))
+                            .with(clocks.get(i).environment()));
         }
-        Place pd = Place.local(folder.resolve("pd")).with(pdClock.environment());
+        Place pd = Place.local(directory.resolve("pd")).with(pdClock.environment());
         try (ReplicatedCluster cluster =
-                new ReplicatedCluster(folder, pd, servers, "--reads=lease")) {
+                new ReplicatedCluster(directory, pd, servers, "--reads=lease")) {
             FlareDb db = cluster.client(Duration.ofSeconds(10));
             long now = db.tso().next();
 
             pdClock.set(Duration.ofDays(1));
-            // Not at once: timestamps stay below a bound that has to be stored first.
+            // The jump is not immediate, because the PD must first persist a new high-water mark.
             await().atMost(FlareProcess.DEADLINE)
-                    .until(() -> milliseconds(db.tso().next()) - milliseconds(now) > ALMOST_A_DAY);
+                    .until(() ->
+                            physicalMillis(db.tso().next()) - physicalMillis(now)
+                                    > ALMOST_A_DAY_MILLIS);
             long tomorrow = db.tso().next();
             pdClock.set(Duration.ofDays(-2));
             long later = db.tso().next();
@@ -63,13 +66,13 @@ class FakeClockIT {
             long version = 0;
             int leader = 0;
             for (Duration jump : jumps()) {
-                version = swap(db, version);
+                version = casAndVerify(db, version);
                 leader = Replicas.leader(cluster, db, KEY);
                 clocks.get(leader).set(jump);
-                version = swap(db, version);
+                version = casAndVerify(db, version);
             }
             clocks.get((leader + 1) % SERVERS).set(Duration.ofHours(-3));
-            swap(db, version);
+            casAndVerify(db, version);
             clocks.forEach(clock -> clock.set(Duration.ZERO));
             Replicas.awaitConsistent(cluster, db, SERVERS);
         }
@@ -80,15 +83,15 @@ class FakeClockIT {
     }
 
     private FakeClock clock(String name) throws IOException {
-        return FakeClock.create(Files.createDirectory(folder.resolve(name)));
+        return FakeClock.create(Files.createDirectory(directory.resolve(name)));
     }
 
-    private static long milliseconds(long timestamp) {
-        return timestamp >>> COUNTER_BITS;
+    private static long physicalMillis(long timestamp) {
+        return timestamp >>> LOGICAL_BITS;
     }
 
-    /** Swaps and reads what was swapped; returns its version. */
-    private static long swap(FlareDb db, long expectedVersion) {
+    /** Performs a CAS, verifies it with a read, and returns the new version. */
+    private static long casAndVerify(FlareDb db, long expectedVersion) {
         Bytes value = Bytes.utf8("after " + expectedVersion);
         CasResult.Swapped swapped = (CasResult.Swapped) db.cas().put(KEY, expectedVersion, value);
         assertThat(db.cas().get(KEY)).contains(new VersionedValue(swapped.version(), value));

@@ -7,8 +7,8 @@ import java.nio.file.attribute.BasicFileAttributes;
 import java.time.Instant;
 
 /**
- * Tells a file from all others, over renames. The time of birth is part of it since a file system
- * gives a deleted file's inode to the next new one.
+ * Identifies a file across renames. It includes the birth time because file systems reuse the inode
+ * of a deleted file.
  */
 record FileIdentity(long inode, long birthSeconds, int birthNanos) {
     static FileIdentity of(Path file) throws IOException {
@@ -18,7 +18,7 @@ record FileIdentity(long inode, long birthSeconds, int birthNanos) {
         return new FileIdentity(inode, birth.getEpochSecond(), birth.getNano());
     }
 
-    /** From the first three fields of what {@code syncwatch.c} writes. */
+    /** Parses the first three fields of a record written by {@code syncwatch.c}. */
     static FileIdentity parse(String[] fields) {
         return new FileIdentity(
                 Long.parseLong(fields[0]), Long.parseLong(fields[1]), Integer.parseInt(fields[2]));

@@ -13,20 +13,20 @@ import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
-/** Bytes that rot on the disk, in one kind of a database's files. */
+/** Simulates on-disk corruption by changing random bytes in one kind of database file. */
 public enum FlippedBytes {
-    /** The regions' logs. */
+    /** Raft log segments. */
     RAFT_LOG(".*/raft-log/\\d+\\.log"),
-    /** RocksDB's write-ahead log: descriptors and the like that are not in a table yet. */
+    /** RocksDB's WAL, which holds region metadata and other entries that are not yet flushed. */
     WAL("(?!.*/raft-log/).*/\\d+\\.log"),
-    /** Tables. */
+    /** SST files. */
     SST(".*/\\d+\\.sst"),
-    /** The list of tables and logs. */
+    /** RocksDB's manifest, which lists the SST and WAL files. */
     MANIFEST(".*/MANIFEST-\\d+");
 
-    private static final int MOST_FLIPS = 4;
+    private static final int MAX_FLIPS = 4;
 
-    /** Bytes of a file that were changed. */
+    /** The corrupted file and the offsets of the changed bytes. */
     public record Flip(Path file, SortedSet<Integer> offsets, int fileBytes) {
         @Override
         public String toString() {
@@ -41,14 +41,14 @@ public enum FlippedBytes {
     }
 
     /**
-     * Changes one to four bytes of one file below a folder; no process may have it open. No zero is
-     * hit, so it is data and not padding.
+     * Changes one to four bytes in a randomly chosen file of this kind under {@code directory}.
+     * Only non-zero bytes are changed, to avoid padding. No process may have the file open.
      *
-     * @return where; nothing if there is no such file, or only empty ones
+     * @return the changed bytes, or empty if there is no such file or the chosen file has no data
      */
-    public Optional<Flip> flip(Path folder, RandomGenerator random) {
+    public Optional<Flip> flip(Path directory, RandomGenerator random) {
         try {
-            List<Path> files = files(folder);
+            List<Path> files = files(directory);
             if (files.isEmpty()) {
                 return Optional.empty();
             }
@@ -59,7 +59,7 @@ public enum FlippedBytes {
                 return Optional.empty();
             }
             TreeSet<Integer> offsets = new TreeSet<>();
-            for (int i = 1 + random.nextInt(MOST_FLIPS); i > 0; i--) {
+            for (int i = 1 + random.nextInt(MAX_FLIPS); i > 0; i--) {
                 offsets.add(data[random.nextInt(data.length)]);
             }
             offsets.forEach(offset -> bytes[offset] ^= (byte) (1 + random.nextInt(255)));
@@ -70,8 +70,8 @@ public enum FlippedBytes {
         }
     }
 
-    private List<Path> files(Path folder) throws IOException {
-        try (Stream<Path> tree = Files.walk(folder)) {
+    private List<Path> files(Path directory) throws IOException {
+        try (Stream<Path> tree = Files.walk(directory)) {
             return tree.filter(file -> file.toFile().isFile() && file.toFile().length() > 0)
                     .filter(file -> path.matcher(file.toString()).matches())
                     .sorted()

@@ -28,102 +28,107 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Bytes that rotted on the disk: the server refuses to start, or ends when it meets them, or they
- * are in what it does not need. It never answers wrongly.
+ * Tests that a server never returns wrong data from corrupt files. It must fail at startup or exit
+ * when it reads the corruption, unless it does not need the corrupt bytes.
  */
 class FlippedBytesIT {
     private static final long SEED = Long.getLong("flaredb.it.seed", System.nanoTime());
-    private static final int TRIES_OF_EACH_KIND = Integer.getInteger("flaredb.it.flips", 1);
-    private static final String ALL_RIGHT = "all right";
-    private static final int RECORDS = 500;
-    private static final int SWAPS = 50;
-    private static final int MOST_RECORDS = 10_000;
+    private static final int ATTEMPTS_PER_FILE_KIND = Integer.getInteger("flaredb.it.flips", 1);
+    private static final String NO_ERROR = "no error";
+    private static final int RAW_KEYS = 500;
+    private static final int CAS_KEYS = 50;
+    private static final int SCAN_LIMIT = 10_000;
     private static final int VALUE_BYTES = 200;
     private static final int SERVERS = 3;
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(10);
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private final Random random = new Random(SEED);
     private final Map<Bytes, Bytes> written = new HashMap<>();
 
-    /** One server, so nobody can repair it; each try begins with the same whole data folders. */
+    /** Uses a single server, so no replica can repair it. Each attempt starts from intact data. */
     @Test
-    void neverAnswersWrongly() throws IOException {
-        say("seed=" + SEED);
+    void neverReturnsCorruptData() throws IOException {
+        log("seed=" + SEED);
         int found = 0;
-        Path whole = folder.resolve("whole");
-        Path pd = folder.resolve("whole-pd");
-        try (Cluster cluster = Cluster.started(folder)) {
+        Path intact = directory.resolve("intact");
+        Path pd = directory.resolve("intact-pd");
+        try (Cluster cluster = Cluster.started(directory)) {
             try (FlareDb db = connect(cluster)) {
                 write(db);
             }
-            cluster.terminateServer(); // what is written is in tables now
+            cluster.terminateServer(); // flushes the first writes to SST files
             cluster.start();
             try (FlareDb db = connect(cluster)) {
                 write(db);
             }
-            cluster.killServer(); // and the rest in the log
+            cluster.killServer(); // leaves the later writes only in the log
             cluster.killPd();
-            Folders.copy(cluster.serverData(), whole);
+            Folders.copy(cluster.serverData(), intact);
             Folders.copy(cluster.pdData(), pd);
             for (FlippedBytes kind : FlippedBytes.values()) {
-                for (int i = 0; i < TRIES_OF_EACH_KIND; i++) {
-                    renew(cluster, whole, pd);
+                for (int i = 0; i < ATTEMPTS_PER_FILE_KIND; i++) {
+                    restore(cluster, intact, pd);
                     Optional<Flip> flipped = kind.flip(cluster.serverData(), random);
-                    if (flipped.isPresent()) { // RocksDB's log may be empty
-                        found += damageIsFound(cluster, kind + ", " + flipped.get()) ? 1 : 0;
+                    if (flipped.isPresent()) { // the WAL may be empty
+                        found += detectsCorruption(cluster, kind + ", " + flipped.get()) ? 1 : 0;
                     }
                 }
             }
-            // Each table's first block: records, entries of the log, the store's identity.
-            for (Path table : tables(whole)) {
-                renew(cluster, whole, pd);
-                Path damaged = cluster.serverData().resolve(whole.relativize(table).toString());
-                byte[] bytes = Files.readAllBytes(damaged);
+            // Corrupt the first block of each SST file: user data, log entries or the store
+            // identity.
+            for (Path sstFile : sstFiles(intact)) {
+                restore(cluster, intact, pd);
+                Path corrupted =
+                        cluster.serverData().resolve(intact.relativize(sstFile).toString());
+                byte[] bytes = Files.readAllBytes(corrupted);
                 bytes[bytes.length / 20] ^= 1;
-                Files.write(damaged, bytes);
-                found += damageIsFound(cluster, "first block of " + table.getFileName()) ? 1 : 0;
+                Files.write(corrupted, bytes);
+                found +=
+                        detectsCorruption(cluster, "first block of " + sstFile.getFileName())
+                                ? 1
+                                : 0;
             }
         }
-        // Some of it may be in files that are no longer needed, but not all.
-        assertThat(found).as("damages found").isPositive();
+        // Some corruptions may be in obsolete files, but not all of them.
+        assertThat(found).as("detected corruptions").isPositive();
     }
 
-    private static void renew(Cluster cluster, Path server, Path pd) {
+    private static void restore(Cluster cluster, Path server, Path pd) {
         Folders.restore(server, cluster.serverData());
         Folders.restore(pd, cluster.pdData());
     }
 
-    private boolean damageIsFound(Cluster cluster, String flipped) {
-        say(flipped);
+    private boolean detectsCorruption(Cluster cluster, String flipped) {
+        log(flipped);
         String outcome = startAndRead(cluster, flipped);
         cluster.killPd();
-        say(outcome);
-        return !outcome.equals(ALL_RIGHT);
+        log(outcome);
+        return !outcome.equals(NO_ERROR);
     }
 
     private String startAndRead(Cluster cluster, String flipped) {
         if (!cluster.tryStartServer()) {
-            Finished refusal = cluster.awaitServerEnd();
-            assertThat(refusal.exitCode()).as(flipped + ": " + refusal).isEqualTo(1);
-            assertThat(refusal.complaint()).as(flipped).contains("is damaged");
-            return refusal.complaint();
+            Finished failedStart = cluster.awaitServerEnd();
+            assertThat(failedStart.exitCode()).as(flipped + ": " + failedStart).isEqualTo(1);
+            assertThat(failedStart.complaint()).as(flipped).contains("is damaged");
+            return failedStart.complaint();
         }
         try (FlareDb db = connect(cluster)) {
             assertThat(read(db)).as(flipped).isEqualTo(written);
         } catch (FlareDbException e) {
-            Finished end = cluster.awaitServerEnd();
-            assertThat(end.stderr()).as(flipped).contains("flaredb: cannot go on: ");
-            return e.getMessage() + "; then it ended";
+            Finished exit = cluster.awaitServerEnd();
+            assertThat(exit.stderr()).as(flipped).contains("flaredb: cannot go on: ");
+            return e.getMessage() + "; then the server exited";
         }
         cluster.killServer();
-        return ALL_RIGHT;
+        return NO_ERROR;
     }
 
     @Test
-    void aWipedServerIsRebuiltByItsPeers() {
-        try (ReplicatedCluster cluster = new ReplicatedCluster(folder, SERVERS)) {
+    void corruptServerIsRebuiltFromPeersAfterWipe() {
+        try (ReplicatedCluster cluster = new ReplicatedCluster(directory, SERVERS)) {
             FlareDb db = cluster.client(Duration.ofSeconds(10));
             write(db);
             Replicas.awaitConsistent(cluster, db, SERVERS);
@@ -131,10 +136,10 @@ class FlippedBytesIT {
             cluster.kill(victim);
             Flip flipped = FlippedBytes.MANIFEST.flip(cluster.data(victim), random).orElseThrow();
 
-            Optional<Finished> refusal = cluster.tryStart(victim);
+            Optional<Finished> failedStart = cluster.tryStart(victim);
 
-            assertThat(refusal).as(flipped.toString()).isPresent();
-            assertThat(refusal.orElseThrow().complaint()).contains("is damaged");
+            assertThat(failedStart).as(flipped.toString()).isPresent();
+            assertThat(failedStart.orElseThrow().complaint()).contains("is damaged");
             cluster.wipe(victim);
             cluster.start(victim);
             Replicas.awaitConsistent(cluster, db, SERVERS);
@@ -149,12 +154,12 @@ class FlippedBytesIT {
 
     private void write(FlareDb db) {
         Map<Bytes, Bytes> raw = new HashMap<>();
-        for (int i = 0; i < RECORDS; i++) {
+        for (int i = 0; i < RAW_KEYS; i++) {
             raw.put(Bytes.utf8("raw " + written.size() + "-" + i), value());
         }
         db.raw().batchPut(raw);
         written.putAll(raw);
-        for (int i = 0; i < SWAPS; i++) {
+        for (int i = 0; i < CAS_KEYS; i++) {
             Bytes key = Bytes.utf8("swapped " + written.size());
             Bytes value = value();
             db.cas().put(key, 0, value);
@@ -170,23 +175,23 @@ class FlippedBytesIT {
 
     private static Map<Bytes, Bytes> read(FlareDb db) {
         Map<Bytes, Bytes> found = new HashMap<>();
-        for (KeyValue record : db.raw().scan(KeyRange.ALL, MOST_RECORDS)) {
-            found.put(record.key(), record.value());
+        for (KeyValue entry : db.raw().scan(KeyRange.ALL, SCAN_LIMIT)) {
+            found.put(entry.key(), entry.value());
         }
-        for (VersionedEntry record : db.cas().scan(KeyRange.ALL, MOST_RECORDS)) {
-            found.put(record.key(), record.value());
+        for (VersionedEntry entry : db.cas().scan(KeyRange.ALL, SCAN_LIMIT)) {
+            found.put(entry.key(), entry.value());
         }
         return found;
     }
 
-    private static List<Path> tables(Path folder) {
-        return Folders.tree(folder).stream()
+    private static List<Path> sstFiles(Path directory) {
+        return Folders.tree(directory).stream()
                 .filter(file -> file.toString().endsWith(".sst"))
                 .toList();
     }
 
-    @SuppressWarnings("SystemOut") // the run's record, for the person who started it
-    private static void say(String line) {
-        System.out.println("flipped: " + line);
+    @SuppressWarnings("SystemOut") // progress output
+    private static void log(String line) {
+        System.out.println("corruption: " + line);
     }
 }

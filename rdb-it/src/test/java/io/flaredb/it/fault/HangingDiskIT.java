@@ -16,54 +16,54 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** No sync of a server ends any more, and none fails. */
+/** Tests a cluster in which one server's disk stalls: its syncs neither complete nor fail. */
 class HangingDiskIT {
     private static final int SERVERS = 3;
     private static final Bytes KEY = Bytes.utf8("k");
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void whoeverLeadsLeavesThatToOthersUntilTheDiskIsBack() throws Exception {
-        SyncWatch watch = SyncWatch.compile(folder);
+    void leaderWithStalledDiskIsReplacedAndCatchesUpAfterwards() throws Exception {
+        SyncWatch watch = SyncWatch.compile(directory);
         try (ReplicatedCluster cluster =
                 new ReplicatedCluster(
-                        folder,
-                        Place.local(folder.resolve("pd")),
+                        directory,
+                        Place.local(directory.resolve("pd")),
                         IntStream.range(0, SERVERS)
-                                .mapToObj(server -> place(watch, server))
+                                .mapToObj(server -> spec(watch, server))
                                 .toList())) {
             FlareDb db = cluster.client(Duration.ofSeconds(20));
             db.raw().put(KEY, Bytes.utf8("before"));
-            int hanging = 1;
-            db.cluster() // who was elected first may be about to let another one begin
-                    .transferLeader(Replicas.of(db, KEY).id(), cluster.storeId(hanging));
-            await("the placement driver's word for it")
+            int stalled = 1;
+            db.cluster() // the initial leader may be about to transfer leadership
+                    .transferLeader(Replicas.of(db, KEY).id(), cluster.storeId(stalled));
+            await("the PD to report the new leader")
                     .atMost(FlareProcess.DEADLINE)
-                    .until(() -> Replicas.leader(cluster, db, KEY) == hanging);
+                    .until(() -> Replicas.leader(cluster, db, KEY) == stalled);
 
-            Files.createFile(stall(hanging));
-            await("another leader of " + cluster)
+            Files.createFile(stallFile(stalled));
+            await("a new leader in " + cluster)
                     .atMost(FlareProcess.DEADLINE)
                     .until(() -> {
-                        db.raw().put(KEY, Bytes.utf8("meanwhile")); // two of three will do
-                        return Replicas.leader(cluster, db, KEY) != hanging;
+                        db.raw().put(KEY, Bytes.utf8("during stall")); // two replicas are a quorum
+                        return Replicas.leader(cluster, db, KEY) != stalled;
                     });
-            db.raw().put(KEY, Bytes.utf8("under another"));
+            db.raw().put(KEY, Bytes.utf8("after failover"));
 
-            Files.delete(stall(hanging));
+            Files.delete(stallFile(stalled));
             Replicas.awaitConsistent(cluster, db, SERVERS);
-            assertThat(db.raw().get(KEY)).contains(Bytes.utf8("under another"));
+            assertThat(db.raw().get(KEY)).contains(Bytes.utf8("after failover"));
         }
     }
 
-    private Path stall(int server) {
-        return folder.resolve("stall-" + server);
+    private Path stallFile(int server) {
+        return directory.resolve("stall-" + server);
     }
 
-    private Place place(SyncWatch watch, int server) {
-        SyncWatch own = watch.loggingTo(folder.resolve("syncs-" + server));
-        return Place.local(folder.resolve("server-" + server))
-                .with(own.environmentStallingBy(stall(server)));
+    private Place spec(SyncWatch watch, int server) {
+        SyncWatch serverWatch = watch.loggingTo(directory.resolve("syncs-" + server));
+        return Place.local(directory.resolve("server-" + server))
+                .with(serverWatch.environmentStallingBy(stallFile(server)));
     }
 }

@@ -7,16 +7,19 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 
-/** A process that writes to places of a file and ends, which syncs no more than being killed. */
+/**
+ * A helper program that performs positional writes and syncs on one file. It does not sync on exit,
+ * so exiting is equivalent to being killed.
+ */
 final class InPlaceWrites {
     static final String SYNC = "sync";
 
     private InPlaceWrites() {}
 
     /**
-     * Does one step after the other.
+     * Executes the steps in order.
      *
-     * @param args the file, then for each step {@code sync}, or an offset, a colon and a text
+     * @param args the file, followed by the steps; each step is {@code sync} or {@code OFFSET:TEXT}
      */
     public static void main(String[] args) throws IOException {
         try (FileChannel channel =

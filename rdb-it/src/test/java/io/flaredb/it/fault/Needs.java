@@ -4,18 +4,18 @@ import static org.junit.jupiter.api.Assertions.fail;
 import static org.junit.jupiter.api.Assumptions.abort;
 
 /**
- * What a test needs of the machine, such as a C compiler.
+ * Handles a missing test prerequisite, such as a C compiler.
  *
- * <p>Where it is missing the test is skipped, so that a laptop can run the rest; with the system
- * property {@code flaredb.it.strict} it fails, so that the build machine can't skip it unnoticed.
+ * <p>By default the test is skipped, so that developers can run the remaining tests. If the system
+ * property {@code flaredb.it.strict} is true, the test fails, so that CI cannot skip it silently.
  */
 public final class Needs {
     private Needs() {}
 
-    public static void missing(String what) {
+    public static void missing(String prerequisite) {
         if (Boolean.getBoolean("flaredb.it.strict")) {
-            fail("needs " + what);
+            fail("requires " + prerequisite);
         }
-        abort("skipped: needs " + what);
+        abort("skipped: requires " + prerequisite);
     }
 }

@@ -15,9 +15,9 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * A network for the processes of a cluster, each node in a namespace of its own, that can be cut in
- * any direction and loses packets on demand. Packets are dropped where they arrive, without a word
- * to the sender, so connections that stand notice nothing but silence.
+ * A virtual network that injects partitions and packet loss between the nodes of a cluster. Each
+ * node runs in its own network namespace. Packets are dropped silently at the receiver, so
+ * established connections stall and are not reset.
  *
  * <pre>
  *  namespace of this JVM            namespaces of the nodes
@@ -28,19 +28,19 @@ import java.util.regex.Pattern;
  *  +--------------+--------+        +---------------------+
  * </pre>
  *
- * <p>Nothing is put into the machine's own network: the JVM itself has to be started behind {@link
- * #launcher()}. No namespace has a name, so runs side by side do not meet, and all of it is gone
- * when the JVM is, even after kill -9; so are all processes that the JVM started, and its mounts.
+ * <p>The host's network is never modified: this JVM must itself be started through {@link
+ * #launcher()}. All namespaces are anonymous, so concurrent runs do not interfere. The namespaces,
+ * child processes and mounts disappear when the JVM exits, even after {@code kill -9}.
  *
- * <p>There is no delay and no reordering: netem is not in every kernel.
+ * <p>Delay and reordering are not supported, because not every kernel has netem.
  *
- * <p>For several threads.
+ * <p>This class is thread-safe.
  */
 public final class Network implements AutoCloseable {
-    /** The clients' place, as {@code from} and {@code to}: this JVM. */
+    /** The endpoint number of this JVM, in which the clients run. */
     public static final int CLIENT = -1;
 
-    private static final int MOST_NODES = 200;
+    private static final int MAX_NODES = 200;
     private static final String SUBNET = "10.77.0.";
     private static final String BRIDGE = "flare";
     private static final String CLIENT_HOST = SUBNET + "1";
@@ -49,37 +49,40 @@ public final class Network implements AutoCloseable {
     private final List<NetworkNamespace> nodes = new ArrayList<>();
 
     @GuardedBy("this")
-    private final Set<Cut> cuts = new HashSet<>();
+    private final Set<BlockedLink> blockedLinks = new HashSet<>();
 
     @GuardedBy("this")
     private final Map<Integer, Integer> lossPercents = new HashMap<>();
 
-    private record Cut(int from, int to) {}
+    private record BlockedLink(int from, int to) {}
 
     private Network() {}
 
-    /** What the machine lacks for this, if anything; wherever this JVM runs. */
+    /**
+     * Describes the missing prerequisite, or returns empty if this machine can create a virtual
+     * network. May be called from a JVM that was not started through {@link #launcher()}.
+     */
     public static Optional<String> missing() {
-        String attempt =
+        String probe =
                 "ip link set lo up && ip link add br0 type bridge"
                         + " && ip link add veth0 type veth peer name veth1"
                         + " && nft 'add table ip t; add chain ip t c { type filter hook input priority"
                         + " 0; }; add rule ip t c numgen random mod 100 < 1 counter drop'"
                         + " && command -v nsenter";
         List<String> command = new ArrayList<>(launcher());
-        command.addAll(List.of("sh", "-c", attempt));
+        command.addAll(List.of("sh", "-c", probe));
         Finished finished = FlareProcess.start(command, Map.of()).awaitExit();
         return finished.exitCode() == 0
                 ? Optional.empty()
                 : Optional.of(
-                        "the right to make network namespaces, iproute2 and nftables: "
+                        "permission to create network namespaces, iproute2 and nftables: "
                                 + finished.stderr());
     }
 
     /**
-     * Put before the command of a JVM that is to {@link #create} networks. It gets namespaces of
-     * its own for processes and mounts as well: nothing it starts or mounts outlives it. What it is
-     * to be ended by is SIGKILL: unshare takes no notice of SIGTERM.
+     * Returns the command prefix for a JVM that calls {@link #create}. The JVM also gets private
+     * PID and mount namespaces, so its child processes and mounts cannot outlive it. Terminate it
+     * with SIGKILL, because {@code unshare} ignores SIGTERM.
      */
     public static List<String> launcher() {
         return List.of(
@@ -96,22 +99,24 @@ public final class Network implements AutoCloseable {
     }
 
     /**
-     * Makes a network of so many nodes around this JVM; one at a time.
+     * Creates a network that connects the given number of nodes and this JVM. Only one network can
+     * exist at a time.
      *
-     * @throws IllegalStateException if this JVM was not started by {@link #launcher()}
+     * @throws IllegalStateException if this JVM was not started through {@link #launcher()}
      */
     public static Network create(int nodes) {
-        if (nodes < 1 || nodes > MOST_NODES) {
-            throw new IllegalArgumentException(nodes + " nodes: 1 to " + MOST_NODES);
+        if (nodes < 1 || nodes > MAX_NODES) {
+            throw new IllegalArgumentException(
+                    "node count is " + nodes + "; it must be between 1 and " + MAX_NODES);
         }
         if (!NetworkNamespace.thisProcessIsApart()) {
             throw new IllegalStateException(
-                    "this JVM must be in a network namespace of its own: start it by "
+                    "this JVM must run in a private network namespace; start it with "
                             + String.join(" ", launcher()));
         }
         Network network = new Network();
         try {
-            network.raiseBridge();
+            network.createBridge();
             for (int node = 0; node < nodes; node++) {
                 network.addNode(node);
             }
@@ -122,107 +127,117 @@ public final class Network implements AutoCloseable {
         }
     }
 
-    private void raiseBridge() {
+    private void createBridge() {
         shell(
                 List.of(),
                 "ip link set lo up",
                 "ip link add %s type bridge".formatted(BRIDGE),
                 "ip addr add %s/24 dev %s".formatted(CLIENT_HOST, BRIDGE),
                 "ip link set %s up".formatted(BRIDGE));
-        raiseFilter(List.of());
+        createFilterChain(List.of());
     }
 
     private void addNode(int node) {
         NetworkNamespace namespace = NetworkNamespace.create();
         nodes.add(namespace);
-        String here = BRIDGE + node;
+        String bridgePort = BRIDGE + node;
         shell(
                 List.of(),
-                "ip link add %s type veth peer name eth0 netns %s".formatted(here, namespace.pid()),
-                "ip link set %s master %s up".formatted(here, BRIDGE));
+                "ip link add %s type veth peer name eth0 netns %s"
+                        .formatted(bridgePort, namespace.pid()),
+                "ip link set %s master %s up".formatted(bridgePort, BRIDGE));
         shell(
                 namespace.prefix(),
                 "ip link set lo up",
                 "ip addr add %s/24 dev eth0".formatted(host(node)),
                 "ip link set eth0 up");
-        raiseFilter(namespace.prefix());
+        createFilterChain(namespace.prefix());
     }
 
-    private static void raiseFilter(List<String> prefix) {
+    private static void createFilterChain(List<String> prefix) {
         nft(
                 prefix,
                 "add table ip flare",
-                "add chain ip flare heard { type filter hook input priority 0; }");
+                "add chain ip flare inbound { type filter hook input priority 0; }");
     }
 
-    /** The address of a node, or of {@link #CLIENT}. */
+    /** Returns the IP address of a node or of {@link #CLIENT}. */
     public String host(int node) {
         return node == CLIENT ? CLIENT_HOST : SUBNET + (node + 2);
     }
 
-    /** Put before a command, which then runs on the node; the process stays the same (exec). */
+    /** Returns the prefix that runs a command on the node. The command keeps the same PID. */
     public List<String> commandPrefix(int node) {
         return nodes.get(node).prefix();
     }
 
-    /** Drops all packets on their way from one place to another; not those on the way back. */
+    /** Drops all packets from one endpoint to another. The reverse direction is not affected. */
     public synchronized void cut(int from, int to) {
-        cuts.add(new Cut(from, to));
+        blockedLinks.add(new BlockedLink(from, to));
         apply(to);
     }
 
-    /** Cuts a node from all others and the clients, both ways. */
+    /** Partitions a node from all other nodes and from the clients, in both directions. */
     public void isolate(int node) {
-        Set<Integer> others = new TreeSet<>(places());
+        Set<Integer> others = new TreeSet<>(endpoints());
         others.remove(node);
         split(Set.of(node), others);
     }
 
-    /** Cuts two sets of places from each other, both ways. */
+    /** Partitions two sets of endpoints from each other, in both directions. */
     public synchronized void split(Set<Integer> one, Set<Integer> other) {
         for (int left : one) {
             for (int right : other) {
-                cuts.add(new Cut(left, right));
-                cuts.add(new Cut(right, left));
+                blockedLinks.add(new BlockedLink(left, right));
+                blockedLinks.add(new BlockedLink(right, left));
             }
         }
-        Set<Integer> hit = new TreeSet<>(one);
-        hit.addAll(other);
-        hit.forEach(this::apply);
+        Set<Integer> affected = new TreeSet<>(one);
+        affected.addAll(other);
+        affected.forEach(this::apply);
     }
 
-    /** Lets each of these nodes talk only to its two neighbours in the ring; takes four or more. */
+    /**
+     * Restricts each node to its two neighbours in the ring. Has an effect only with four or more
+     * nodes.
+     */
     public synchronized void ring(List<Integer> ring) {
         for (int i = 0; i < ring.size(); i++) {
             for (int j = 0; j < ring.size(); j++) {
-                int steps = Math.floorMod(i - j, ring.size());
-                if (steps > 1 && steps < ring.size() - 1) {
-                    cuts.add(new Cut(ring.get(i), ring.get(j)));
+                int distance = Math.floorMod(i - j, ring.size());
+                if (distance > 1 && distance < ring.size() - 1) {
+                    blockedLinks.add(new BlockedLink(ring.get(i), ring.get(j)));
                 }
             }
         }
         ring.forEach(this::apply);
     }
 
-    /** Loses so many percent, 0 to 100, of the packets that a node gets from other nodes. */
+    /**
+     * Drops the given percentage (0 to 100) of the packets that a node receives from other nodes.
+     */
     public synchronized void lose(int node, int percent) {
         if (percent < 0 || percent > 100) {
-            throw new IllegalArgumentException(percent + "%");
+            throw new IllegalArgumentException(
+                    "packet loss is " + percent + "%; it must be between 0 and 100");
         }
         lossPercents.put(node, percent);
         apply(node);
     }
 
-    /** Ends all cuts and losses. */
+    /** Removes all partitions and packet loss. */
     public synchronized void heal() {
-        cuts.clear();
+        blockedLinks.clear();
         lossPercents.clear();
-        places().forEach(this::apply);
+        endpoints().forEach(this::apply);
     }
 
-    /** How many packets a place, {@link #CLIENT} too, was sent in vain since its last change. */
-    public long dropped(int place) {
-        Matcher counter = DROPPED.matcher(nft(prefix(place), "list chain ip flare heard"));
+    /**
+     * Returns the number of packets dropped at a node or {@link #CLIENT} since its rules last
+     * changed.
+     */
+    public long dropped(int endpoint) {
+        Matcher counter = DROPPED.matcher(nft(prefix(endpoint), "list chain ip flare inbound"));
         long packets = 0;
         while (counter.find()) {
             packets += Long.parseLong(counter.group(1));
@@ -230,38 +245,38 @@ public final class Network implements AutoCloseable {
         return packets;
     }
 
-    /** In one transaction, so no packet slips through between two rules. */
+    /** Replaces an endpoint's rules in one nftables transaction, so no packet bypasses them. */
     @GuardedBy("this")
-    private void apply(int place) {
+    private void apply(int endpoint) {
         List<String> rules = new ArrayList<>();
-        rules.add("flush chain ip flare heard");
-        for (Cut cut : cuts) {
-            if (cut.to() == place) {
+        rules.add("flush chain ip flare inbound");
+        for (BlockedLink cut : blockedLinks) {
+            if (cut.to() == endpoint) {
                 rules.add(
-                        "add rule ip flare heard ip saddr %s counter drop"
+                        "add rule ip flare inbound ip saddr %s counter drop"
                                 .formatted(host(cut.from())));
             }
         }
-        int loss = lossPercents.getOrDefault(place, 0);
+        int loss = lossPercents.getOrDefault(endpoint, 0);
         if (loss > 0) {
             rules.add(
-                    ("add rule ip flare heard iifname != lo ip saddr != %s"
+                    ("add rule ip flare inbound iifname != lo ip saddr != %s"
                                     + " numgen random mod 100 < %d counter drop")
                             .formatted(CLIENT_HOST, loss));
         }
-        nft(prefix(place), rules.toArray(String[]::new));
+        nft(prefix(endpoint), rules.toArray(String[]::new));
     }
 
-    private List<Integer> places() {
-        List<Integer> places = new ArrayList<>(List.of(CLIENT));
+    private List<Integer> endpoints() {
+        List<Integer> endpoints = new ArrayList<>(List.of(CLIENT));
         for (int node = 0; node < nodes.size(); node++) {
-            places.add(node);
+            endpoints.add(node);
         }
-        return places;
+        return endpoints;
     }
 
-    private List<String> prefix(int place) {
-        return place == CLIENT ? List.of() : commandPrefix(place);
+    private List<String> prefix(int endpoint) {
+        return endpoint == CLIENT ? List.of() : commandPrefix(endpoint);
     }
 
     private static void shell(List<String> prefix, String... commands) {
@@ -282,7 +297,7 @@ public final class Network implements AutoCloseable {
         return finished.stdout();
     }
 
-    /** Takes the network down. Processes that still run on its nodes hear nobody any more. */
+    /** Removes the network. Processes that still run on its nodes lose all connectivity. */
     @Override
     public void close() {
         List<String> commands = new ArrayList<>();

@@ -16,43 +16,48 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Can a cluster's network be cut, and does the cluster get over it? */
+/**
+ * Tests that a cluster recovers from network partitions, and that the virtual network is isolated
+ * from the host.
+ */
 class NetworkIT {
-    /** Each of its steps may take as long as one in other tests. */
-    private static final Duration TRIAL_DEADLINE = FlareProcess.DEADLINE.multipliedBy(5);
+    /** The scenarios consist of several steps, each of which may take up to the usual deadline. */
+    private static final Duration SCENARIOS_DEADLINE = FlareProcess.DEADLINE.multipliedBy(5);
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void aClusterGetsOverAllKindsOfCuts() {
+    void clusterRecoversFromPartitionsAndPacketLoss() {
         Network.missing().ifPresent(Needs::missing);
         List<String> command = new ArrayList<>(Network.launcher());
-        command.addAll(Installation.program(NetworkTrial.class.getName(), folder.toString()));
-        try (FlareProcess trial = FlareProcess.start(command, Map.of())) {
-            await("end of the trial").atMost(TRIAL_DEADLINE).until(() -> !trial.isAlive());
-            Finished finished = trial.awaitExit();
+        command.addAll(Installation.program(NetworkTrial.class.getName(), directory.toString()));
+        try (FlareProcess scenarios = FlareProcess.start(command, Map.of())) {
+            await("the scenarios to finish")
+                    .atMost(SCENARIOS_DEADLINE)
+                    .until(() -> !scenarios.isAlive());
+            Finished finished = scenarios.awaitExit();
             assertThat(finished.exitCode()).as(finished.toString()).isZero();
         }
     }
 
     @Test
-    void nothingOutlivesALauncherThatIsKilled() throws IOException {
+    void killingTheLauncherKillsItsDescendants() throws IOException {
         Network.missing().ifPresent(Needs::missing);
         List<String> command = new ArrayList<>(Network.launcher());
         command.addAll(List.of("sh", "-c", "sleep 1000 & wait"));
         Process launcher = new ProcessBuilder(command).start();
-        List<ProcessHandle> started = new ArrayList<>();
+        List<ProcessHandle> descendants = new ArrayList<>();
         try {
             await().atMost(FlareProcess.DEADLINE)
                     .until(() -> launcher.descendants().anyMatch(NetworkIT::isSleep));
-            launcher.descendants().forEach(started::add);
+            launcher.descendants().forEach(descendants::add);
 
             launcher.destroyForcibly();
 
             await().atMost(FlareProcess.DEADLINE)
-                    .until(() -> started.stream().noneMatch(ProcessHandle::isAlive));
+                    .until(() -> descendants.stream().noneMatch(ProcessHandle::isAlive));
         } finally {
-            started.forEach(ProcessHandle::destroyForcibly);
+            descendants.forEach(ProcessHandle::destroyForcibly);
             launcher.destroyForcibly();
         }
     }
@@ -62,7 +67,7 @@ class NetworkIT {
     }
 
     @Test
-    void refusesToTouchTheMachinesOwnNetwork() {
+    void rejectsCreationInTheHostNetworkNamespace() {
         assertThatThrownBy(() -> Network.create(1))
                 .isInstanceOf(IllegalStateException.class)
                 .hasMessageContaining("unshare --net");

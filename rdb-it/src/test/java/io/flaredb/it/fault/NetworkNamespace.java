@@ -10,12 +10,11 @@ import java.nio.file.Path;
 import java.util.List;
 
 /**
- * A network namespace without a name, which lasts as long as a process lives in it. One is put
- * there to hold it: it waits for the end of its input, so it ends with this JVM, however that ends,
- * and nothing can be left behind.
+ * An anonymous network namespace, kept alive by a holder process. The holder waits for EOF on its
+ * standard input, so it exits when this JVM exits for any reason and the namespace cannot leak.
  */
 final class NetworkNamespace implements AutoCloseable {
-    /** The environment variable by which a launcher says which namespace is the machine's own. */
+    /** The environment variable in which the launcher passes the host's network namespace. */
     static final String OUTER = "FLAREDB_OUTER_NETWORK";
 
     private final Process holder;
@@ -32,20 +31,20 @@ final class NetworkNamespace implements AutoCloseable {
                                     .redirectOutput(ProcessBuilder.Redirect.DISCARD)
                                     .redirectError(ProcessBuilder.Redirect.INHERIT)
                                     .start());
-            created.awaitApart();
+            created.awaitUnshared();
             return created;
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    /** Whether this JVM was put into another namespace than that of who launched it. */
+    /** Returns whether this JVM runs in a different network namespace than its launcher. */
     static boolean thisProcessIsApart() {
         String outer = System.getenv(OUTER);
         return outer != null && !outer.equals(own());
     }
 
-    /** The namespace of this JVM. */
+    /** Returns the identifier of this JVM's network namespace. */
     static String own() {
         try {
             return of("self").toString();
@@ -54,13 +53,14 @@ final class NetworkNamespace implements AutoCloseable {
         }
     }
 
-    /** Until then the holder is still in ours. */
-    private void awaitApart() {
+    /** Waits until the holder process has left this JVM's namespace. */
+    private void awaitUnshared() {
         await("a network namespace")
                 .atMost(FlareProcess.DEADLINE)
                 .until(() -> {
                     if (!holder.isAlive()) {
-                        throw new IllegalStateException("no network namespace to be had");
+                        throw new IllegalStateException(
+                                "unshare failed to create a network namespace");
                     }
                     return !of("self").equals(of(Long.toString(holder.pid())));
                 });
@@ -70,12 +70,12 @@ final class NetworkNamespace implements AutoCloseable {
         return Files.readSymbolicLink(Path.of("/proc", process, "ns/net"));
     }
 
-    /** What {@code ip} calls it by. */
+    /** Returns the holder's PID, by which {@code ip} refers to the namespace. */
     String pid() {
         return Long.toString(holder.pid());
     }
 
-    /** Put before a command, which then runs inside; the process stays the same (exec). */
+    /** Returns the prefix that runs a command in this namespace. The command keeps the same PID. */
     List<String> prefix() {
         return List.of("nsenter", "--net=/proc/" + pid() + "/ns/net", "--");
     }

@@ -19,7 +19,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
-/** What {@link NetworkIT} runs in a network namespace of its own. */
+/**
+ * The network fault scenarios that {@link NetworkIT} runs in a separate JVM with a private network
+ * namespace.
+ */
 final class NetworkTrial {
     private static final int SERVERS = 3;
     private static final int PD = SERVERS;
@@ -38,86 +41,87 @@ final class NetworkTrial {
     }
 
     /**
-     * Tries all kinds of faults on one cluster, and ends with an exception if one does not work.
+     * Runs all scenarios against one cluster and throws if any of them fails.
      *
-     * @param args where the data folders are made
+     * @param args the directory in which the data directories are created
      */
     public static void main(String[] args) {
-        Path folder = Path.of(args[0]);
-        say("begin");
+        Path directory = Path.of(args[0]);
+        log("begin");
         try (Network network = Network.create(SERVERS + 1)) {
             List<Place> servers = new ArrayList<>();
             for (int i = 0; i < SERVERS; i++) {
-                servers.add(place(network, i, folder.resolve("server-" + i)));
+                servers.add(spec(network, i, directory.resolve("server-" + i)));
             }
-            Place pd = place(network, PD, folder.resolve("pd"));
-            try (ReplicatedCluster cluster = new ReplicatedCluster(folder, pd, servers)) {
-                NetworkTrial trial = new NetworkTrial(network, cluster);
-                say("leaderAlone");
-                trial.leaderAlone();
-                say("oneWay");
-                trial.oneWay();
-                say("placementDriverAway");
-                trial.placementDriverAway();
-                say("loss");
-                trial.loss();
-                Replicas.awaitConsistent(cluster, trial.db, SERVERS);
+            Place pd = spec(network, PD, directory.resolve("pd"));
+            try (ReplicatedCluster cluster = new ReplicatedCluster(directory, pd, servers)) {
+                NetworkTrial scenarios = new NetworkTrial(network, cluster);
+                log("isolated leader");
+                scenarios.isolatedLeader();
+                log("asymmetric partition");
+                scenarios.asymmetricPartition();
+                log("isolated PD");
+                scenarios.isolatedPd();
+                log("packet loss");
+                scenarios.packetLoss();
+                Replicas.awaitConsistent(cluster, scenarios.db, SERVERS);
             }
         }
         assertThat(FlareProcess.start(List.of("ip", "-o", "link"), Map.of()).awaitExit().stdout())
                 .doesNotContain("flare");
-        try (Network again = Network.create(1)) {
-            assertThat(again.dropped(Network.CLIENT)).isZero();
+        try (Network recreated = Network.create(1)) {
+            assertThat(recreated.dropped(Network.CLIENT)).isZero();
         }
-        say("end");
-        // The client's threads would keep the process.
+        log("end");
+        // The client's threads would otherwise keep the JVM alive.
         System.exit(0);
     }
 
-    @SuppressWarnings("SystemOut") // the record of the trial
-    private static void say(String step) {
+    @SuppressWarnings("SystemOut") // progress output
+    private static void log(String step) {
         System.out.println(Instant.now() + " " + step);
     }
 
-    private static Place place(Network network, int node, Path data) {
+    private static Place spec(Network network, int node, Path data) {
         return Place.at(data, network.host(node) + PORT, network.commandPrefix(node));
     }
 
-    private void leaderAlone() {
+    private void isolatedLeader() {
         put("before");
         int leader = Replicas.leader(cluster, db, KEY);
 
         network.isolate(leader);
 
-        put("by another leader");
+        put("after failover");
         awaitDropped(leader);
         awaitDropped((leader + 1) % SERVERS);
-        await().atMost(FlareProcess.DEADLINE) // the placement driver hears of it by a heartbeat
+        await().atMost(FlareProcess.DEADLINE) // the PD is updated by the next heartbeat
                 .until(() -> Replicas.leader(cluster, db, KEY) != leader);
         heal();
     }
 
-    /** The leader's word does not reach one follower, whose own word reaches everybody. */
-    private void oneWay() {
+    /** Drops the leader's messages to one follower, whose own messages still reach all nodes. */
+    private void asymmetricPartition() {
         int leader = Replicas.leader(cluster, db, KEY);
         int follower = (leader + 1) % SERVERS;
 
         network.cut(leader, follower);
 
-        put("past a deaf follower");
+        put("during asymmetric partition");
         awaitDropped(follower);
         assertThat(network.dropped(leader)).isZero();
         heal();
     }
 
-    private void placementDriverAway() {
-        put("known way");
+    private void isolatedPd() {
+        put("fills the region cache");
 
         network.split(Set.of(PD), Set.of(0, 1, 2, Network.CLIENT));
 
         put("without PD");
-        FlareDb impatient = cluster.client(Duration.ofSeconds(1));
-        assertThatThrownBy(() -> impatient.tso().next()).isInstanceOf(UnavailableException.class);
+        FlareDb shortTimeoutClient = cluster.client(Duration.ofSeconds(1));
+        assertThatThrownBy(() -> shortTimeoutClient.tso().next())
+                .isInstanceOf(UnavailableException.class);
         awaitDropped(PD);
         heal();
         await().atMost(FlareProcess.DEADLINE)
@@ -125,12 +129,12 @@ final class NetworkTrial {
                 .until(() -> db.tso().next() > 0);
     }
 
-    private void loss() {
+    private void packetLoss() {
         for (int node = 0; node < SERVERS; node++) {
             network.lose(node, 30);
         }
 
-        put("through a bad network");
+        put("during packet loss");
         awaitDropped(0);
         heal();
     }
@@ -139,7 +143,7 @@ final class NetworkTrial {
         Bytes bytes = Bytes.utf8(value);
         await("put of \"" + value + "\" in " + cluster)
                 .atMost(FlareProcess.DEADLINE)
-                .ignoreExceptions() // unavailable, or unknown: put again
+                .ignoreExceptions() // retry if unavailable or the outcome is unknown
                 .until(() -> {
                     db.raw().put(KEY, bytes);
                     return true;
@@ -148,14 +152,14 @@ final class NetworkTrial {
     }
 
     private void awaitDropped(int node) {
-        await("packets that do not reach " + node)
+        await("dropped packets at node " + node)
                 .atMost(FlareProcess.DEADLINE)
                 .until(() -> network.dropped(node) > 0);
     }
 
     private void heal() {
         network.heal();
-        say("healed");
+        log("healed");
         Replicas.awaitConsistent(cluster, db, SERVERS);
     }
 }

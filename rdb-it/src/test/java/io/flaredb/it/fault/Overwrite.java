@@ -9,17 +9,17 @@ import java.util.BitSet;
 import java.util.random.RandomGenerator;
 
 /**
- * A write over bytes that a file had already.
+ * A write that replaced existing bytes of a file, as recorded by {@code syncwatch.c}.
  *
- * @param oldBytes a file with what was there before
- * @param offset of the first byte
- * @param beganNanos on the machine's monotonic clock
+ * @param oldBytes the file that holds the previous contents
+ * @param offset the offset of the first overwritten byte
+ * @param startNanos the start time of the write on the system's monotonic clock
  */
-record Overwrite(Path oldBytes, FileIdentity file, long offset, long beganNanos) {
-    /** What a disk writes whole or not at all. */
+record Overwrite(Path oldBytes, FileIdentity file, long offset, long startNanos) {
+    /** The unit that a disk writes atomically. */
     private static final int SECTOR_BYTES = 512;
 
-    /** Reads what a file of old bytes tells by its name, as {@code syncwatch.c} draws it. */
+    /** Parses the name of a file of saved bytes. {@code syncwatch.c} documents the format. */
     static Overwrite of(Path oldBytes) {
         String[] fields = oldBytes.getFileName().toString().split(" ");
         return new Overwrite(
@@ -30,29 +30,34 @@ record Overwrite(Path oldBytes, FileIdentity file, long offset, long beganNanos)
     }
 
     /**
-     * Puts the old bytes back, except in sectors that have reached the disk. Nothing comes back
-     * behind the file's end.
+     * Restores the previous contents, except in sectors that are simulated to have reached the
+     * disk. Never extends the file.
      *
-     * @param channel of the file, in which all later overwrites were undone before
-     * @param share of this write's sectors that have reached the disk, from 0 to 1
-     * @param reached numbers of the sectors that have, with this write or a later one
-     * @return how many bytes were put back
+     * @param channel the file, in which all later overwrites must already be undone
+     * @param persistProbability the probability (0 to 1) that each sector of this write was
+     *     persisted
+     * @param persistedSectors the sectors persisted by later writes; this method adds to the set
+     * @return the number of restored bytes
      */
-    long undo(FileChannel channel, double share, BitSet reached, RandomGenerator random)
+    long undo(
+            FileChannel channel,
+            double persistProbability,
+            BitSet persistedSectors,
+            RandomGenerator random)
             throws IOException {
         ByteBuffer old = ByteBuffer.wrap(Files.readAllBytes(oldBytes));
         long end = Math.min(channel.size(), offset + old.capacity());
         long undone = 0;
         long next;
-        for (long at = offset; at < end; at = next) {
-            int sector = Math.toIntExact(at / SECTOR_BYTES);
+        for (long position = offset; position < end; position = next) {
+            int sector = Math.toIntExact(position / SECTOR_BYTES);
             next = Math.min(end, (sector + 1L) * SECTOR_BYTES);
-            if (random.nextDouble() < share) {
-                reached.set(sector);
+            if (random.nextDouble() < persistProbability) {
+                persistedSectors.set(sector);
             }
-            if (!reached.get(sector)) {
-                int from = (int) (at - offset);
-                undone += channel.write(old.slice(from, (int) (next - at)), at);
+            if (!persistedSectors.get(sector)) {
+                int from = (int) (position - offset);
+                undone += channel.write(old.slice(from, (int) (next - position)), position);
             }
         }
         return undone;

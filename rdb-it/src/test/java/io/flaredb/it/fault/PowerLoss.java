@@ -14,21 +14,21 @@ import java.util.random.RandomGenerator;
 import java.util.stream.Stream;
 
 /**
- * A loss of power, done to the data folder of a process that was killed: what was not synced is
- * taken away. Renames and directory entries count as durable.
+ * Simulates a power loss by discarding unsynced data from the data directory of a killed process.
+ * Renames and directory entries are treated as durable.
  *
- * <p>A kill alone proves nothing about syncing, since the kernel keeps what it was given.
+ * <p>Killing a process does not test syncing, because its writes survive in the page cache.
  */
 public enum PowerLoss {
-    /** All unsynced bytes are gone. */
+    /** All unsynced bytes are lost. */
     CLEAN,
     /**
-     * Some unsynced bytes have reached the disk: of those behind a file's synced end a random part
-     * at the front; of each write over older bytes none, all, or some of the sectors.
+     * Some unsynced bytes survive: a random prefix of the bytes appended to each file, and none,
+     * some or all sectors of each overwrite.
      */
     TORN;
 
-    /** What a power loss did. */
+    /** The number of affected files and discarded bytes. */
     public record Damage(int files, long bytes) {
         public Damage plus(Damage other) {
             return new Damage(files + other.files, bytes + other.bytes);
@@ -36,45 +36,48 @@ public enum PowerLoss {
     }
 
     /**
-     * Takes the unsynced bytes away from each file under a folder. No process may have it open.
+     * Discards unsynced data from every file under a directory. No process may have the files open.
      *
-     * @param random asked once, so that what comes after does not depend on how much was unsynced
+     * @param random used exactly once, so that its later values do not depend on the amount of
+     *     unsynced data
      */
-    public Damage strike(Path folder, SyncWatch watch, RandomGenerator random) throws IOException {
-        RandomGenerator ownRandom = new Random(random.nextLong());
+    public Damage strike(Path directory, SyncWatch watch, RandomGenerator random)
+            throws IOException {
+        RandomGenerator localRandom = new Random(random.nextLong());
         Map<FileIdentity, Durable> durable = watch.durable();
         Map<FileIdentity, List<Overwrite>> overwrites = watch.overwrites();
         List<Path> files;
-        try (Stream<Path> tree = Files.walk(folder)) {
+        try (Stream<Path> tree = Files.walk(directory)) {
             files = tree.filter(Files::isRegularFile).sorted().toList();
         }
-        Damage damage = new Damage(0, 0);
+        Damage lost = new Damage(0, 0);
         for (Path file : files) {
             FileIdentity identity = FileIdentity.of(file);
-            long gone =
+            long lostBytes =
                     strike(
                             file,
                             durable.getOrDefault(identity, Durable.NOTHING),
                             overwrites.getOrDefault(identity, List.of()),
-                            ownRandom);
-            if (gone > 0) {
-                damage = damage.plus(new Damage(1, gone));
+                            localRandom);
+            if (lostBytes > 0) {
+                lost = lost.plus(new Damage(1, lostBytes));
             }
         }
-        return damage;
+        return lost;
     }
 
     private long strike(
             Path file, Durable durable, List<Overwrite> newestFirst, RandomGenerator random)
             throws IOException {
         try (FileChannel channel = FileChannel.open(file, StandardOpenOption.WRITE)) {
-            return cut(channel, durable.bytes(), random)
+            return truncateAppends(channel, durable.bytes(), random)
                     + undo(channel, newestFirst, durable.untilNanos(), random);
         }
     }
 
-    /** Takes away what was written behind the synced end; returns how many bytes. */
-    private long cut(FileChannel channel, long durable, RandomGenerator random) throws IOException {
+    /** Truncates unsynced appends and returns the number of discarded bytes. */
+    private long truncateAppends(FileChannel channel, long durable, RandomGenerator random)
+            throws IOException {
         long unsynced = Math.max(0, channel.size() - durable);
         long kept =
                 switch (this) {
@@ -85,25 +88,25 @@ public enum PowerLoss {
         return unsynced - kept;
     }
 
-    /** Takes away what was written over older bytes; returns how many bytes. */
+    /** Reverts unsynced overwrites and returns the number of restored bytes. */
     private long undo(
             FileChannel channel,
             List<Overwrite> newestFirst,
             long durableUntilNanos,
             RandomGenerator random)
             throws IOException {
-        BitSet reached = new BitSet();
+        BitSet persistedSectors = new BitSet();
         long undone = 0;
         for (Overwrite overwrite : newestFirst) {
-            if (overwrite.beganNanos() >= durableUntilNanos) {
-                double share =
+            if (overwrite.startNanos() >= durableUntilNanos) {
+                double persistProbability =
                         switch (this) {
                             case CLEAN -> 0;
-                            case TORN -> random.nextInt(3) / 2.0; // often none or all of it
+                            case TORN -> random.nextInt(3) / 2.0; // 0, 0.5 or 1
                         };
-                undone += overwrite.undo(channel, share, reached, random);
+                undone += overwrite.undo(channel, persistProbability, persistedSectors, random);
             }
-            // What is on the disk now stays there: the next power loss must not undo it once more.
+            // The resulting contents count as durable, so a later power loss must not revert them.
             Files.delete(overwrite.oldBytes());
         }
         return undone;

@@ -22,41 +22,41 @@ import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 
-/** Does the simulated power loss tell what was synced from what was not? */
+/** Tests that the power-loss simulation keeps synced data and discards unsynced data. */
 class PowerLossIT {
     private static final int PUTS = 500;
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @ParameterizedTest
     @EnumSource
-    void keepsWhatWasSynced(PowerLoss loss) throws Exception {
-        int done = putUntilKilled(true);
+    void keepsSyncedWrites(PowerLoss loss) throws Exception {
+        int completed = putUntilKilled(true);
 
-        loss.strike(folder.resolve("db"), watch(), new Random(1));
+        loss.strike(directory.resolve("db"), watch(), new Random(1));
 
-        assertThat(found(done)).isEqualTo(done);
+        assertThat(countSurvivingKeys(completed)).isEqualTo(completed);
     }
 
     @Test
-    void takesAwayWhatWasNotSynced() throws Exception {
-        int done = putUntilKilled(false);
-        assertThat(done).isGreaterThanOrEqualTo(PUTS);
+    void discardsUnsyncedWrites() throws Exception {
+        int completed = putUntilKilled(false);
+        assertThat(completed).isGreaterThanOrEqualTo(PUTS);
 
-        PowerLoss.CLEAN.strike(folder.resolve("db"), watch(), new Random(1));
+        PowerLoss.CLEAN.strike(directory.resolve("db"), watch(), new Random(1));
 
-        assertThat(found(done)).isZero();
+        assertThat(countSurvivingKeys(completed)).isZero();
     }
 
     @Test
-    void takesAwayUnsyncedBytesBelowAndBehindTheSyncedEnd() throws IOException {
+    void discardsUnsyncedOverwritesAndAppends() throws IOException {
         write("0:one two", SYNC, "0:ONE", SYNC, "4:TWO three");
 
         assertThat(contentAfter(PowerLoss.CLEAN)).isEqualTo("ONE two");
     }
 
     @Test
-    void putsBackWhatWasThereBeforeSeveralUnsyncedOverwrites() throws IOException {
+    void revertsOverlappingUnsyncedOverwrites() throws IOException {
         write("0:abcdef", SYNC, "0:1234", "2:56", "1:7");
 
         assertThat(contentAfter(PowerLoss.CLEAN)).isEqualTo("abcdef");
@@ -64,7 +64,7 @@ class PowerLossIT {
 
     @ParameterizedTest
     @EnumSource
-    void keepsOverwritesThatOnlyALaterProcessSynced(PowerLoss loss) throws IOException {
+    void keepsOverwritesSyncedByALaterProcess(PowerLoss loss) throws IOException {
         write("0:old", SYNC, "0:new");
         write(SYNC);
 
@@ -72,7 +72,7 @@ class PowerLossIT {
     }
 
     @Test
-    void followsAFileThatWasRenamed() throws IOException {
+    void tracksFilesAcrossRenames() throws IOException {
         write("0:old", SYNC, "0:new");
         Path renamed = Files.move(file(), data().resolve("renamed"));
 
@@ -82,7 +82,7 @@ class PowerLossIT {
     }
 
     @Test
-    void tearsOverwritesBetweenSectorsAndKeepsWhatReachedTheDisk() throws IOException {
+    void tearsOverwritesAtSectorBoundariesAndKeepsPersistedSectors() throws IOException {
         int sector = 512;
         int sectors = 64;
         List<String> steps = new ArrayList<>(List.of("0:" + "o".repeat(sectors * sector), SYNC));
@@ -100,8 +100,8 @@ class PowerLossIT {
     }
 
     @Test
-    void tellsAFileFromALaterOneWithTheSameInode() throws IOException {
-        Path file = Files.writeString(folder.resolve("file"), "synced");
+    void distinguishesFilesThatReuseAnInode() throws IOException {
+        Path file = Files.writeString(directory.resolve("file"), "synced");
         FileIdentity first = FileIdentity.of(file);
         Files.delete(file);
         FileIdentity second = FileIdentity.of(Files.writeString(file, "not synced"));
@@ -110,18 +110,18 @@ class PowerLossIT {
     }
 
     private SyncWatch watch() {
-        return SyncWatch.compile(folder);
+        return SyncWatch.compile(directory);
     }
 
     private Path data() {
-        return folder.resolve("data");
+        return directory.resolve("data");
     }
 
     private Path file() {
         return data().resolve("file");
     }
 
-    /** Has a process do these steps of {@link InPlaceWrites}. */
+    /** Executes the steps in a separate {@link InPlaceWrites} process. */
     private void write(String... steps) throws IOException {
         Files.createDirectories(data());
         List<String> command =
@@ -137,13 +137,13 @@ class PowerLossIT {
         return Files.readString(file());
     }
 
-    /** Returns how many puts were done before the process was killed. */
+    /** Returns the number of puts that completed before the process was killed. */
     private int putUntilKilled(boolean sync) {
         List<String> command =
                 Installation.program(
                         "--enable-native-access=ALL-UNNAMED",
                         SyncedPuts.class.getName(),
-                        folder.resolve("db").toString(),
+                        directory.resolve("db").toString(),
                         Boolean.toString(sync));
         try (FlareProcess writer = FlareProcess.start(command, watch().environment())) {
             await("puts of " + writer)
@@ -154,11 +154,11 @@ class PowerLossIT {
         }
     }
 
-    private int found(int most) throws RocksDBException {
+    private int countSurvivingKeys(int keyCount) throws RocksDBException {
         int found = 0;
         try (Options options = new Options().setCreateIfMissing(true);
-                RocksDB db = RocksDB.open(options, folder.resolve("db").toString())) {
-            for (int i = 0; i < most; i++) {
+                RocksDB db = RocksDB.open(options, directory.resolve("db").toString())) {
+            for (int i = 0; i < keyCount; i++) {
                 if (db.get(Integer.toString(i).getBytes(StandardCharsets.US_ASCII)) != null) {
                     found++;
                 }

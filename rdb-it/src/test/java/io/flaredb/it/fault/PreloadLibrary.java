@@ -10,20 +10,20 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** Libraries of this module ({@code src/test/c}) that are loaded before libc, by LD_PRELOAD. */
+/** Compiles the {@code LD_PRELOAD} libraries in {@code src/test/c}. */
 final class PreloadLibrary {
     private PreloadLibrary() {}
 
-    /** What the machine lacks to compile one, if anything. */
+    /** Describes the missing prerequisite, or returns empty if a C compiler is available. */
     static Optional<String> missing() {
         return run("sh", "-c", "command -v cc").exitCode() == 0
                 ? Optional.empty()
                 : Optional.of("a C compiler (cc)");
     }
 
-    /** Compiles one into a folder; returns the library. */
-    static Path compile(String name, Path folder) {
-        Path library = folder.resolve(name + ".so");
+    /** Compiles the named library into a directory and returns the path of the shared object. */
+    static Path compile(String name, Path directory) {
+        Path library = directory.resolve(name + ".so");
         Finished compiler =
                 run(
                         "cc",

@@ -17,7 +17,8 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * A disk of a few MiB that can be filled up: a tmpfs, unmounted when closed, or when this JVM ends.
+ * A small tmpfs that a test can fill to simulate a full disk. It is unmounted when it is closed or
+ * when this JVM exits.
  */
 public final class SmallDisk implements AutoCloseable {
     private static final Set<Path> MOUNTED = ConcurrentHashMap.newKeySet();
@@ -28,25 +29,27 @@ public final class SmallDisk implements AutoCloseable {
 
     private static final int BLOCK_BYTES = 4_096;
 
-    private final Path folder;
+    private final Path directory;
 
-    private SmallDisk(Path folder) {
-        this.folder = folder;
+    private SmallDisk(Path directory) {
+        this.directory = directory;
     }
 
-    /** What the machine lacks for this, if anything. */
+    /** Describes the missing prerequisite, or returns empty if this process can mount a tmpfs. */
     public static Optional<String> missing() {
-        // In a mount namespace that ends with the attempt.
-        Finished attempt = run("unshare", "--mount", "--", "mount", "-t", "tmpfs", "tmpfs", "/mnt");
-        return attempt.exitCode() == 0
+        // Probe in a temporary mount namespace, so that the mount disappears afterwards.
+        Finished probe = run("unshare", "--mount", "--", "mount", "-t", "tmpfs", "tmpfs", "/mnt");
+        return probe.exitCode() == 0
                 ? Optional.empty()
-                : Optional.of("the right to mount a tmpfs: " + attempt.stderr());
+                : Optional.of("permission to mount a tmpfs: " + probe.stderr());
     }
 
-    /** Mounts one on a new folder; skips the test where that is not allowed. */
-    public static SmallDisk mount(Path folder, int mebibytes) throws IOException {
+    /**
+     * Creates the directory and mounts a tmpfs on it. Skips the test if mounting is not permitted.
+     */
+    public static SmallDisk mount(Path directory, int mebibytes) throws IOException {
         missing().ifPresent(Needs::missing);
-        Files.createDirectories(folder);
+        Files.createDirectories(directory);
         Finished mount =
                 run(
                         "mount",
@@ -55,57 +58,60 @@ public final class SmallDisk implements AutoCloseable {
                         "-o",
                         "size=" + mebibytes + "m",
                         "tmpfs",
-                        folder.toString());
+                        directory.toString());
         assertThat(mount.exitCode()).as(mount.stderr()).isZero();
-        MOUNTED.add(folder);
-        return new SmallDisk(folder);
+        MOUNTED.add(directory);
+        return new SmallDisk(directory);
     }
 
     public Path folder() {
-        return folder;
+        return directory;
     }
 
     /**
-     * Takes all that is left of the disk, except so many bytes. Others may write meanwhile: then it
-     * takes what they leave.
+     * Grows a ballast file until only {@code bytesLeft} bytes are free. Other processes may write
+     * to the disk concurrently.
      */
     public void fill(long bytesLeft) throws IOException {
-        FileStore disk = Files.getFileStore(folder); // which takes its time to be found
+        FileStore disk = Files.getFileStore(directory); // slow, so look it up only once
         try (var ballast =
                 Files.newOutputStream(
                         ballast(), StandardOpenOption.CREATE, StandardOpenOption.APPEND)) {
-            for (byte[] piece : List.of(new byte[1 << 20], new byte[BLOCK_BYTES])) {
-                while (disk.getUsableSpace() - bytesLeft >= piece.length) {
-                    ballast.write(piece);
+            for (byte[] chunk : List.of(new byte[1 << 20], new byte[BLOCK_BYTES])) {
+                while (disk.getUsableSpace() - bytesLeft >= chunk.length) {
+                    ballast.write(chunk);
                 }
             }
         } catch (IOException e) {
             if (disk.getUsableSpace() >= BLOCK_BYTES) {
-                throw e; // and not because someone else took the last of it
+                throw e; // the disk still has space, so this is a real error
             }
         }
     }
 
-    /** Gives back what {@link #fill} took. */
+    /** Frees the space that {@link #fill} consumed. */
     public void free() throws IOException {
         Files.deleteIfExists(ballast());
     }
 
     private Path ballast() {
-        return folder.resolve("ballast");
+        return directory.resolve("ballast");
     }
 
-    /** Copies all files but the ballast to a folder beside it, {@code NAME.kept}. */
+    /**
+     * Deletes the ballast and copies the remaining files to the sibling directory {@code
+     * NAME.kept}.
+     */
     public void keepFiles() {
         try {
             free();
-            Path kept = folder.resolveSibling(folder.getFileName() + ".kept");
+            Path kept = directory.resolveSibling(directory.getFileName() + ".kept");
             Finished copy =
                     run(
                             "cp",
                             "--archive",
                             "--no-target-directory",
-                            folder.toString(),
+                            directory.toString(),
                             kept.toString());
             assertThat(copy.exitCode()).as(copy.stderr()).isZero();
         } catch (IOException e) {
@@ -115,15 +121,17 @@ public final class SmallDisk implements AutoCloseable {
 
     @Override
     public void close() {
-        unmount(folder);
-        MOUNTED.remove(folder);
+        unmount(directory);
+        MOUNTED.remove(directory);
     }
 
-    /** Not as a FlareProcess, which would be ended together with this JVM. */
-    private static void unmount(Path folder) {
+    /**
+     * Does not use {@link FlareProcess}, whose shutdown hook would kill the command at JVM exit.
+     */
+    private static void unmount(Path directory) {
         try {
-            // Lazy: a process that was just killed may still be about to let go.
-            new ProcessBuilder("umount", "--lazy", folder.toString())
+            // Unmount lazily, because a process that was just killed may still have files open.
+            new ProcessBuilder("umount", "--lazy", directory.toString())
                     .redirectErrorStream(true)
                     .redirectOutput(ProcessBuilder.Redirect.DISCARD)
                     .start()

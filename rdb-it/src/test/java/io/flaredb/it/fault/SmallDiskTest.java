@@ -9,11 +9,11 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class SmallDiskTest {
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void filesThatAreKeptOutliveTheDisk() throws IOException {
-        try (SmallDisk disk = SmallDisk.mount(folder.resolve("disk"), 1)) {
+    void preservedFilesSurviveUnmount() throws IOException {
+        try (SmallDisk disk = SmallDisk.mount(directory.resolve("disk"), 1)) {
             Files.writeString(
                     Files.createDirectory(disk.folder().resolve("data")).resolve("f"), "x");
             disk.fill(0);
@@ -21,8 +21,8 @@ class SmallDiskTest {
             disk.keepFiles();
         }
 
-        assertThat(folder.resolve("disk")).isEmptyDirectory();
-        assertThat(folder.resolve("disk.kept/data/f")).hasContent("x");
-        assertThat(folder.resolve("disk.kept/ballast")).doesNotExist();
+        assertThat(directory.resolve("disk")).isEmptyDirectory();
+        assertThat(directory.resolve("disk.kept/data/f")).hasContent("x");
+        assertThat(directory.resolve("disk.kept/ballast")).doesNotExist();
     }
 }

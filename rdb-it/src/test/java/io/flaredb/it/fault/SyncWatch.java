@@ -11,38 +11,39 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Watches what processes make durable, by a library loaded before libc ({@code syncwatch.c}, which
- * says what counts). One log serves all runs over a data folder: what was durable once stays so.
+ * Records which data a process has made durable, through the {@code LD_PRELOAD} library {@code
+ * syncwatch.c}. Use the same log for all processes that open a data directory, because synced data
+ * stays durable across restarts.
  *
  * @param library the compiled library
- * @param log where it writes
+ * @param log the file in which the library records syncs
  */
 public record SyncWatch(Path library, Path log) {
-    /** Compiles the library into a folder; skips the test where there is no C compiler. */
-    public static SyncWatch compile(Path folder) {
+    /** Compiles the library into a directory. Skips the test if there is no C compiler. */
+    public static SyncWatch compile(Path directory) {
         PreloadLibrary.missing().ifPresent(Needs::missing);
-        Path library = PreloadLibrary.compile("syncwatch", folder);
-        return new SyncWatch(library, folder.resolve("syncwatch.log"));
+        Path library = PreloadLibrary.compile("syncwatch", directory);
+        return new SyncWatch(library, directory.resolve("syncwatch.log"));
     }
 
-    /** The same library with another log, for another data folder. */
+    /** Returns a watch that shares the compiled library but uses a different log. */
     public SyncWatch loggingTo(Path otherLog) {
         return new SyncWatch(library, otherLog);
     }
 
-    /** The environment of a process to be watched. */
+    /** Returns the environment variables with which the watched process must be started. */
     public Map<String, String> environment() {
         return Map.of("LD_PRELOAD", library.toString(), "FLAREDB_SYNCWATCH_LOG", log.toString());
     }
 
-    /** The same for a process that ends, as by {@code kill -9}, just before its n-th sync. */
+    /** Like {@link #environment()}, but kills the process just before its n-th sync. */
     public Map<String, String> environmentKillingAt(int sync) {
         Map<String, String> environment = new HashMap<>(environment());
         environment.put("FLAREDB_SYNCWATCH_KILL_AT", Integer.toString(sync));
         return environment;
     }
 
-    /** The same for a process whose disk stalls while a file exists: no sync begins. */
+    /** Like {@link #environment()}, but blocks all syncs while {@code file} exists. */
     public Map<String, String> environmentStallingBy(Path file) {
         Map<String, String> environment = new HashMap<>(environment());
         environment.put("FLAREDB_SYNCWATCH_STALL", file.toString());
@@ -50,22 +51,22 @@ public record SyncWatch(Path library, Path log) {
     }
 
     /**
-     * What no power loss takes from a file.
+     * The part of a file that survives a power loss.
      *
-     * @param bytes its size when it was synced
-     * @param untilNanos overwrites that began before are durable; on the machine's monotonic clock
+     * @param bytes the file size at the last sync
+     * @param untilNanos overwrites that started before this monotonic clock time are durable
      */
     record Durable(long bytes, long untilNanos) {
         static final Durable NOTHING = new Durable(0, 0);
 
-        /** Syncs that ran at the same time may be in the log in any order. */
-        private Durable and(Durable other) {
+        /** Takes the maximum, because concurrent syncs can appear in the log in any order. */
+        private Durable merge(Durable other) {
             return new Durable(
                     Math.max(bytes, other.bytes), Math.max(untilNanos, other.untilNanos));
         }
     }
 
-    /** What is durable of each file; of a file that is not in here, nothing. */
+    /** Returns the durable part of each file. Files that were never synced have no entry. */
     Map<FileIdentity, Durable> durable() throws IOException {
         Map<FileIdentity, Durable> durable = new HashMap<>();
         if (Files.exists(log)) {
@@ -74,21 +75,23 @@ public record SyncWatch(Path library, Path log) {
                 durable.merge(
                         FileIdentity.parse(fields),
                         new Durable(Long.parseLong(fields[3]), Long.parseLong(fields[4])),
-                        Durable::and);
+                        Durable::merge);
             }
         }
         return durable;
     }
 
-    /** The overwrites of each file whose old bytes are still kept, newest first. */
+    /**
+     * Returns the overwrites of each file whose previous contents are still saved, newest first.
+     */
     Map<FileIdentity, List<Overwrite>> overwrites() throws IOException {
-        Path folder = log.resolveSibling(log.getFileName() + ".overwritten");
-        if (!Files.exists(folder)) {
+        Path directory = log.resolveSibling(log.getFileName() + ".overwritten");
+        if (!Files.exists(directory)) {
             return Map.of();
         }
-        try (Stream<Path> files = Files.list(folder)) {
+        try (Stream<Path> files = Files.list(directory)) {
             return files.map(Overwrite::of)
-                    .sorted(Comparator.comparingLong(Overwrite::beganNanos).reversed())
+                    .sorted(Comparator.comparingLong(Overwrite::startNanos).reversed())
                     .collect(Collectors.groupingBy(Overwrite::file));
         }
     }

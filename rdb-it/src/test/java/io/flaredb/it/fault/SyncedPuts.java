@@ -6,16 +6,16 @@ import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteOptions;
 
-/** A process that writes to a RocksDB of its own and prints the number of each put that is done. */
+/** A helper program that writes to plain RocksDB and prints the index of each completed put. */
 final class SyncedPuts {
     private SyncedPuts() {}
 
     /**
-     * Writes until it is killed or nobody listens.
+     * Writes until the process is killed or its standard output is closed.
      *
-     * @param args the database's folder, and whether each put is synced
+     * @param args the database directory, and whether to sync each put
      */
-    @SuppressWarnings("SystemOut") // the test reads it
+    @SuppressWarnings("SystemOut") // the test reads this output
     public static void main(String[] args) throws RocksDBException {
         try (Options options = new Options().setCreateIfMissing(true);
                 RocksDB db = RocksDB.open(options, args[0]);

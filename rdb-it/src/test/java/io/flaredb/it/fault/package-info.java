@@ -1,5 +1,6 @@
 /**
- * Faults of the machine: power loss, disks that are full, fail or rot, false clocks, cut networks.
+ * Fault injection tools and their self-tests: power loss, full, failing or corrupt disks, clock
+ * jumps and network partitions. Each class documents its own thread safety.
  */
 @NullMarked
 package io.flaredb.it.fault;

@@ -7,94 +7,110 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * What a CAS key may hold: its last known state, or the result of a write of unknown outcome that
- * expected that state. Owned by the key's writer.
+ * Models the valid states of one CAS key: its last known state, or the result of a write with an
+ * unknown outcome that expected that state. Only the key's writer uses an instance.
  *
- * <p>A write of unknown outcome can no longer happen once the key has left the state it expected,
- * so learning of any new state settles all of them.
+ * <p>A write with an unknown outcome cannot apply once the key has left the expected state.
+ * Observing a new state therefore resolves all such writes.
  */
 final class CasRecord {
     private static final VersionedValue ABSENT = new VersionedValue(0, Bytes.EMPTY);
 
     private VersionedValue known = ABSENT;
-    private final List<VersionedValue> perhaps = new ArrayList<>(); // version 0: deleted
+    private final List<VersionedValue> indeterminate = new ArrayList<>(); // version 0 means deleted
     private long highestVersion;
 
     long knownVersion() {
         return known.version();
     }
 
-    /** A write of {@code value} that expected the known version may or may not have happened. */
+    /** Records a put with an unknown outcome that expected the known version. */
     void unknownPut(Bytes value) {
-        perhaps.add(new VersionedValue(known.version() + 1, value));
+        indeterminate.add(new VersionedValue(known.version() + 1, value));
     }
 
     void unknownDelete() {
-        perhaps.add(ABSENT);
+        indeterminate.add(ABSENT);
     }
 
-    /** Takes what was found as the known state; returns what is wrong with it, if anything. */
+    /** Adopts an observed state as the known state. Returns a violation if the state is invalid. */
     Optional<String> found(Optional<VersionedValue> state) {
-        VersionedValue now = state.orElse(ABSENT);
-        if (now.equals(known)) {
+        VersionedValue observed = state.orElse(ABSENT);
+        if (observed.equals(known)) {
             return Optional.empty();
         }
-        boolean possible = perhaps.stream().anyMatch(expected -> allows(expected, now));
-        Optional<String> wrong =
+        boolean possible = indeterminate.stream().anyMatch(expected -> allows(expected, observed));
+        Optional<String> violation =
                 possible
-                        ? learn(now)
+                        ? recordVersion(observed)
                         : Optional.of(
-                                "found " + now + ", but known " + known + ", perhaps " + perhaps);
-        known = now;
-        perhaps.clear();
-        return wrong;
-    }
-
-    /** A write that expected the known version met this one; returns what is wrong with that. */
-    Optional<String> conflict(long version) {
-        return version == known.version()
-                ? Optional.of("conflict with " + version + ", which was expected")
-                : Optional.empty();
-    }
-
-    private boolean allows(VersionedValue expected, VersionedValue now) {
-        if (known.equals(ABSENT) && now.version() != 0) {
-            // A create takes a version above every one before it, which depends on other keys'
-            // deletes.
-            return expected.value().equals(now.value());
-        }
-        return expected.equals(now);
-    }
-
-    /** A put of {@code value} was acknowledged. */
-    Optional<String> swapped(long version, Bytes value) {
-        boolean create = known.version() == 0;
-        Optional<String> wrong =
-                create || version == known.version() + 1
-                        ? learn(new VersionedValue(version, value))
-                        : Optional.of("swap on " + known.version() + " gave " + version);
-        known = new VersionedValue(version, value);
-        perhaps.clear();
-        return wrong;
-    }
-
-    /** A delete was acknowledged. */
-    void deleted() {
-        known = ABSENT;
-        perhaps.clear();
+                                "found "
+                                        + observed
+                                        + ", expected "
+                                        + known
+                                        + " or one of "
+                                        + indeterminate);
+        known = observed;
+        indeterminate.clear();
+        return violation;
     }
 
     /**
-     * Notes a version that is new for this key: it must be above all before it, or it would repeat.
+     * Checks a conflict reported for a write that expected the known version. Returns any
+     * violation.
      */
-    private Optional<String> learn(VersionedValue now) {
-        if (now.version() == 0) {
+    Optional<String> conflict(long version) {
+        return version == known.version()
+                ? Optional.of("conflict reports the expected version " + version)
+                : Optional.empty();
+    }
+
+    private boolean allows(VersionedValue expected, VersionedValue observed) {
+        if (known.equals(ABSENT) && observed.version() != 0) {
+            // The version of a created key is unpredictable, because it depends on deletes of other
+            // keys.
+            return expected.value().equals(observed.value());
+        }
+        return expected.equals(observed);
+    }
+
+    /** Records an acknowledged put. Returns a violation if the new version is invalid. */
+    Optional<String> swapped(long version, Bytes value) {
+        boolean create = known.version() == 0;
+        Optional<String> violation =
+                create || version == known.version() + 1
+                        ? recordVersion(new VersionedValue(version, value))
+                        : Optional.of(
+                                "CAS on version "
+                                        + known.version()
+                                        + " returned version "
+                                        + version);
+        known = new VersionedValue(version, value);
+        indeterminate.clear();
+        return violation;
+    }
+
+    /** Records an acknowledged delete. */
+    void deleted() {
+        known = ABSENT;
+        indeterminate.clear();
+    }
+
+    /**
+     * Records a new version. Returns a violation unless it exceeds all earlier versions of the key.
+     */
+    private Optional<String> recordVersion(VersionedValue observed) {
+        if (observed.version() == 0) {
             return Optional.empty();
         }
-        if (Long.compareUnsigned(now.version(), highestVersion) <= 0) {
-            return Optional.of("version " + now.version() + " after " + highestVersion);
+        if (Long.compareUnsigned(observed.version(), highestVersion) <= 0) {
+            return Optional.of(
+                    "version "
+                            + observed.version()
+                            + " does not exceed the earlier version "
+                            + highestVersion);
         }
-        highestVersion = now.version();
+        highestVersion = observed.version();
         return Optional.empty();
     }
 }

@@ -14,14 +14,14 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.random.RandomGenerator;
 
-/** Swaps, deletes and creates CAS keys that nobody else writes; each value is unique. */
+/** Creates, updates and deletes a private set of CAS keys. Every written value is unique. */
 final class CasWriter implements Writer {
     private static final int KEYS = 32;
 
     private final KeySpace keys;
     private final RandomGenerator random;
     private final Findings findings;
-    private final Map<Bytes, CasRecord> records = new HashMap<>();
+    private final Map<Bytes, CasRecord> models = new HashMap<>();
     private long sequence;
 
     CasWriter(KeySpace keys, RandomGenerator random, Findings findings) {
@@ -33,55 +33,56 @@ final class CasWriter implements Writer {
     @Override
     public void step(FlareDb db) {
         Bytes key = keys.key("key" + random.nextInt(KEYS));
-        CasRecord record = records.computeIfAbsent(key, _ -> new CasRecord());
+        CasRecord model = models.computeIfAbsent(key, _ -> new CasRecord());
         try {
             switch (random.nextInt(8)) {
-                case 0 -> delete(db, key, record);
-                case 1 -> compare(key, record, db.cas().get(key));
-                default -> put(db, key, record);
+                case 0 -> delete(db, key, model);
+                case 1 -> compare(key, model, db.cas().get(key));
+                default -> put(db, key, model);
             }
         } catch (UnavailableException | RefusedException e) {
-            findings.refused(e); // surely no effect: the record stays as it is
+            findings.refused(e); // the operation had no effect, so the model is unchanged
         }
     }
 
-    private void put(FlareDb db, Bytes key, CasRecord record) {
+    private void put(FlareDb db, Bytes key, CasRecord model) {
         Bytes value = Bytes.utf8(keys.name() + " " + sequence++);
         try {
-            switch (db.cas().put(key, record.knownVersion(), value)) {
+            switch (db.cas().put(key, model.knownVersion(), value)) {
                 case CasResult.Swapped(long version) -> {
-                    wrong(Kind.WRONG_VERSION, key, record.swapped(version, value));
+                    reportIfPresent(Kind.WRONG_VERSION, key, model.swapped(version, value));
                     findings.acknowledged();
                 }
-                case CasResult.Conflict conflict -> met(conflict, key, record);
+                case CasResult.Conflict conflict -> onConflict(conflict, key, model);
             }
         } catch (OutcomeUnknownException e) {
-            record.unknownPut(value);
+            model.unknownPut(value);
             findings.unknown(e);
         }
     }
 
-    private void delete(FlareDb db, Bytes key, CasRecord record) {
+    private void delete(FlareDb db, Bytes key, CasRecord model) {
         try {
-            switch (db.cas().delete(key, record.knownVersion())) {
+            switch (db.cas().delete(key, model.knownVersion())) {
                 case CasResult.Swapped swapped -> {
                     if (swapped.version() != 0) {
-                        wrong(Kind.WRONG_VERSION, key, Optional.of("delete gave " + swapped));
+                        reportIfPresent(
+                                Kind.WRONG_VERSION, key, Optional.of("delete returned " + swapped));
                     }
-                    record.deleted();
+                    model.deleted();
                     findings.acknowledged();
                 }
-                case CasResult.Conflict conflict -> met(conflict, key, record);
+                case CasResult.Conflict conflict -> onConflict(conflict, key, model);
             }
         } catch (OutcomeUnknownException e) {
-            record.unknownDelete();
+            model.unknownDelete();
             findings.unknown(e);
         }
     }
 
-    private void met(CasResult.Conflict conflict, Bytes key, CasRecord record) {
-        wrong(Kind.WRONG_VERSION, key, record.conflict(conflict.currentVersion()));
-        compare(key, record, stateOf(conflict));
+    private void onConflict(CasResult.Conflict conflict, Bytes key, CasRecord model) {
+        reportIfPresent(Kind.WRONG_VERSION, key, model.conflict(conflict.currentVersion()));
+        compare(key, model, stateOf(conflict));
     }
 
     private static Optional<VersionedValue> stateOf(CasResult.Conflict conflict) {
@@ -89,23 +90,25 @@ final class CasWriter implements Writer {
                 .map(value -> new VersionedValue(conflict.currentVersion(), value));
     }
 
-    private void compare(Bytes key, CasRecord record, Optional<VersionedValue> found) {
-        wrong(Kind.LOST_WRITE, key, record.found(found));
+    private void compare(Bytes key, CasRecord model, Optional<VersionedValue> found) {
+        reportIfPresent(Kind.LOST_WRITE, key, model.found(found));
     }
 
-    private void wrong(Kind kind, Bytes key, Optional<String> what) {
-        what.ifPresent(text -> findings.report(kind, "CAS key " + key + ": " + text));
+    private void reportIfPresent(Kind kind, Bytes key, Optional<String> violation) {
+        violation.ifPresent(text -> findings.report(kind, "CAS key " + key + ": " + text));
     }
 
     @Override
-    public void check(FlareDb db, boolean settled) {
+    public void check(FlareDb db, boolean storeRestarted) {
         Map<Bytes, VersionedValue> found = new HashMap<>();
         for (VersionedEntry entry : db.cas().scan(keys.range())) {
             found.put(entry.key(), new VersionedValue(entry.version(), entry.value()));
         }
-        records.forEach((key, record) -> compare(key, record, Optional.ofNullable(found.get(key))));
-        found.keySet().removeAll(records.keySet());
+        models.forEach((key, model) -> compare(key, model, Optional.ofNullable(found.get(key))));
+        found.keySet().removeAll(models.keySet());
         found.keySet()
-                .forEach(key -> findings.report(Kind.LOST_WRITE, "nobody wrote CAS key " + key));
+                .forEach(key ->
+                        findings.report(
+                                Kind.LOST_WRITE, "found a CAS key that was never written: " + key));
     }
 }

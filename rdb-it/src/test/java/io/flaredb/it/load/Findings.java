@@ -8,34 +8,39 @@ import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.LongAdder;
 
-/** What a load has done, and what it has found to be wrong. Thread-safe. */
+/**
+ * Collects the operation counts of a load and the consistency violations that it detects. This
+ * class is thread-safe.
+ */
 public final class Findings {
-    /** How the database can be wrong. */
+    /** The kind of a violation. */
     public enum Kind {
-        /** An acknowledged write is gone, or something was read that nobody wrote. */
+        /** An acknowledged write was lost, or a read returned data that was never written. */
         LOST_WRITE,
-        /** A version went back, or came twice with different values. */
+        /** A version decreased or was reused for a different value. */
         WRONG_VERSION,
-        /** A timestamp came twice, or was not above one given out before it was asked for. */
+        /**
+         * A timestamp was issued twice, or did not exceed one that was issued before the request.
+         */
         WRONG_TIMESTAMP,
-        /** A writer met an error that no operation should end with. */
+        /** An operation threw an exception that the API does not allow. */
         UNEXPECTED_ERROR
     }
 
-    /** One wrong thing. */
-    public record Finding(Kind kind, String what) {}
+    /** A single violation. */
+    public record Finding(Kind kind, String description) {}
 
-    private static final int MOST_FAILURES = 20;
+    private static final int MAX_RECORDED_FAILURES = 20;
 
-    private final Queue<Finding> findings = new ConcurrentLinkedQueue<>();
+    private final Queue<Finding> violations = new ConcurrentLinkedQueue<>();
     private final Queue<String> failures = new ConcurrentLinkedQueue<>();
     private final LongAdder acknowledged = new LongAdder();
     private final LongAdder unknown = new LongAdder();
     private final LongAdder refused = new LongAdder();
     private final LongAdder timestamps = new LongAdder();
 
-    void report(Kind kind, String what) {
-        findings.add(new Finding(kind, what));
+    void report(Kind kind, String description) {
+        violations.add(new Finding(kind, description));
     }
 
     void acknowledged() {
@@ -44,21 +49,21 @@ public final class Findings {
 
     void unknown(FlareDbException failure) {
         unknown.increment();
-        remember(failure);
+        recordFailure(failure);
     }
 
     void refused(FlareDbException failure) {
         refused.increment();
-        remember(failure);
+        recordFailure(failure);
     }
 
-    private void remember(FlareDbException failure) {
-        if (failures.size() < MOST_FAILURES) {
+    private void recordFailure(FlareDbException failure) {
+        if (failures.size() < MAX_RECORDED_FAILURES) {
             failures.add(failure.toString());
         }
     }
 
-    /** What the first operations that ended with an exception ended with. */
+    /** Returns the exceptions of the first failed operations. */
     public List<String> firstFailures() {
         return List.copyOf(failures);
     }
@@ -68,15 +73,15 @@ public final class Findings {
     }
 
     public List<Finding> all() {
-        return List.copyOf(findings);
+        return List.copyOf(violations);
     }
 
-    /** Writes that were acknowledged. */
+    /** Returns the number of acknowledged writes. */
     public long acknowledgedWrites() {
         return acknowledged.sum();
     }
 
-    /** Operations that ended with an exception: refused, not possible in time, or unknown. */
+    /** Returns the number of operations that were rejected, timed out or had an unknown outcome. */
     public long failedOperations() {
         return unknown.sum() + refused.sum();
     }
@@ -85,11 +90,11 @@ public final class Findings {
         return timestamps.sum();
     }
 
-    /** One line of all counts. */
+    /** Returns a one-line summary of all counts. */
     public String summary() {
         Map<Kind, Integer> counts = new EnumMap<>(Kind.class);
-        findings.forEach(finding -> counts.merge(finding.kind(), 1, Integer::sum));
-        return "acknowledged=%d unknown=%d refused=%d timestamps=%d lost=%d wrong-versions=%d"
+        violations.forEach(violation -> counts.merge(violation.kind(), 1, Integer::sum));
+        return "acknowledged=%d unknown=%d rejected=%d timestamps=%d lost=%d wrong-versions=%d"
                         .formatted(
                                 acknowledged.sum(),
                                 unknown.sum(),

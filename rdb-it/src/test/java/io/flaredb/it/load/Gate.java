@@ -2,35 +2,40 @@ package io.flaredb.it.load;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 
-/** Lets a load's threads do one operation after another, until it is closed. Thread-safe. */
+/** Pauses the threads of a load between operations. This class is thread-safe. */
 final class Gate {
     @GuardedBy("this")
     private boolean closed;
 
     @GuardedBy("this")
-    private int inside;
+    private int inFlight;
 
-    /** Waits while the gate is closed. What a thread did inside is seen by {@link #awaitEmpty}. */
+    /**
+     * Starts an operation, blocking while the gate is closed. The operation's effects are visible
+     * to a thread that later returns from {@link #awaitEmpty}.
+     */
     synchronized void enter() throws InterruptedException {
         while (closed) {
             wait();
         }
-        inside++;
+        inFlight++;
     }
 
     synchronized void leave() {
-        inside--;
+        inFlight--;
         notifyAll();
     }
 
-    /** From now on nobody gets in. */
+    /** Prevents new operations from starting. */
     synchronized void close() {
         closed = true;
     }
 
-    /** Waits until everybody is out. Operations have a timeout of their own, so this ends. */
+    /**
+     * Waits until no operation is in flight. The wait is bounded by the operations' own timeouts.
+     */
     synchronized void awaitEmpty() throws InterruptedException {
-        while (inside > 0) {
+        while (inFlight > 0) {
             wait();
         }
     }

@@ -3,7 +3,7 @@ package io.flaredb.it.load;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 
-/** The keys of one writer: all that begin with its name and a slash. */
+/** The keys owned by one writer: all keys that start with its name followed by a slash. */
 record KeySpace(String name) {
     Bytes key(String suffix) {
         return Bytes.utf8(name + "/" + suffix);

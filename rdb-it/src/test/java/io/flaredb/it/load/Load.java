@@ -10,11 +10,11 @@ import java.util.List;
 import java.util.SplittableRandom;
 
 /**
- * Writers and readers of a cluster, each a thread, that go on whatever happens to it.
+ * A background workload of writer threads and timestamp threads that keep running through faults.
  *
- * <p>The writers can be held while all they were promised is compared with what the database holds;
- * the readers of timestamps go on even then. {@link #hold}, {@link #check} and {@link #release} are
- * for one thread.
+ * <p>A test can pause the writers and compare all acknowledged writes with the database. The
+ * timestamp threads are never paused. Call {@link #hold}, {@link #check} and {@link #release} from
+ * a single thread.
  */
 public final class Load implements AutoCloseable {
     private static final int RAW_WRITERS = 4;
@@ -23,9 +23,9 @@ public final class Load implements AutoCloseable {
     private static final int TIMESTAMP_READERS = 2;
 
     /**
-     * Operations of each thread: enough to be in the way of all that happens, not of the servers.
+     * The rate per thread: high enough to overlap every fault, but too low to overload the servers.
      */
-    private static final double PER_SECOND = 200;
+    private static final double OPERATIONS_PER_SECOND = 200;
 
     private final List<FlareDb> clients;
     private final Findings findings = new Findings();
@@ -35,18 +35,18 @@ public final class Load implements AutoCloseable {
     private final TimestampLoad timestamps;
 
     /**
-     * Starts a load.
+     * Starts a load on one client.
      *
-     * @param db must be closed by the caller, after the load
+     * @param db the client, which the caller must close after closing the load
      */
     public Load(FlareDb db, long seed) {
         this(List.of(db), seed);
     }
 
     /**
-     * Starts a load whose writers are shared out among several clients.
+     * Starts a load whose writers are distributed across several clients.
      *
-     * @param clients must be closed by the caller, after the load
+     * @param clients the clients, which the caller must close after closing the load
      */
     public Load(List<FlareDb> clients, long seed) {
         this.clients = List.copyOf(clients);
@@ -62,7 +62,7 @@ public final class Load implements AutoCloseable {
                 new TimestampLoad(
                         List.of(clients.getFirst()),
                         TIMESTAMP_READERS,
-                        PER_SECOND,
+                        OPERATIONS_PER_SECOND,
                         findings,
                         random.nextLong());
     }
@@ -73,11 +73,13 @@ public final class Load implements AutoCloseable {
         for (int i = 0; i < threads; i++) {
             FlareDb db = clients.get((first + i) % clients.size());
             workers.add(
-                    writer.getClass().getSimpleName(), PER_SECOND, () -> throughGate(writer, db));
+                    writer.getClass().getSimpleName(),
+                    OPERATIONS_PER_SECOND,
+                    () -> runStep(writer, db));
         }
     }
 
-    private void throughGate(Writer writer, FlareDb db) throws InterruptedException {
+    private void runStep(Writer writer, FlareDb db) throws InterruptedException {
         gate.enter();
         try {
             writer.step(db);
@@ -90,7 +92,7 @@ public final class Load implements AutoCloseable {
         return findings;
     }
 
-    /** Waits until so many more writes are acknowledged. */
+    /** Waits until the given number of additional writes is acknowledged. */
     public void awaitWrites(long more) {
         long target = findings.acknowledgedWrites() + more;
         await(more + " more writes")
@@ -99,28 +101,27 @@ public final class Load implements AutoCloseable {
                 .until(() -> findings.acknowledgedWrites() >= target);
     }
 
-    /** No writer begins another operation until {@link #release}; those under way go on. */
+    /** Pauses the writers until {@link #release} is called. In-flight operations continue. */
     public void hold() {
         gate.close();
     }
 
     /**
-     * Waits for the operations under way, then compares all that was ever promised with the
-     * database.
+     * Waits for in-flight operations, then compares all acknowledged writes with the database.
      *
-     * @param storeRestarted whether the store process was ended and started since {@link #hold}
+     * @param storeRestarted whether the store process was restarted after {@link #hold}
      */
     public void check(boolean storeRestarted) throws InterruptedException {
         gate.awaitEmpty();
         writers.forEach(writer -> writer.check(clients.getFirst(), storeRestarted));
     }
 
-    /** Lets the writers go on. */
+    /** Resumes the writers. */
     public void release() {
         gate.open();
     }
 
-    /** Ends all threads, then checks the timestamps. */
+    /** Stops all threads, then checks the timestamps for duplicates. */
     @Override
     public void close() throws InterruptedException {
         workers.close();

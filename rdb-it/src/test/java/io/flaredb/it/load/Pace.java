@@ -3,38 +3,43 @@ package io.flaredb.it.load;
 import java.time.Duration;
 import java.util.concurrent.locks.LockSupport;
 
-/** Keeps one thread to a rate; what it was late for by more than a second is left out. */
+/**
+ * Paces one thread at a fixed rate. A thread that falls behind catches up by at most one second.
+ */
 public final class Pace {
-    private static final long MOST_LATE_NANOS = 1_000_000_000L;
+    private static final long MAX_LAG_NANOS = 1_000_000_000L;
 
     private final long intervalNanos;
     private long nextNanos = System.nanoTime();
 
     /**
-     * @param perSecond steps; infinite: as many as there can be
+     * Creates a pacer.
+     *
+     * @param perSecond the number of steps per second; infinity means no limit
      */
     public Pace(double perSecond) {
         intervalNanos = (long) (1e9 / perSecond);
     }
 
-    /** Waits until the next step is due, or the thread is interrupted. */
+    /** Waits until the next step is due or the thread is interrupted. */
     public void await() {
-        nextNanos = Math.max(nextNanos + intervalNanos, System.nanoTime() - MOST_LATE_NANOS);
-        until(nextNanos);
+        nextNanos = Math.max(nextNanos + intervalNanos, System.nanoTime() - MAX_LAG_NANOS);
+        parkUntil(nextNanos);
     }
 
     /**
-     * Lets time pass while a fault lasts, or the cluster is left alone; never to wait for a state.
+     * Sleeps for the duration of a fault or of a quiet period. Do not use this method to wait for a
+     * condition.
      */
-    public static void let(Duration pass) {
-        until(System.nanoTime() + pass.toNanos());
+    public static void let(Duration duration) {
+        parkUntil(System.nanoTime() + duration.toNanos());
     }
 
-    private static void until(long nanos) {
-        long left = nanos - System.nanoTime();
-        while (left > 0 && !Thread.currentThread().isInterrupted()) {
-            LockSupport.parkNanos(left);
-            left = nanos - System.nanoTime();
+    private static void parkUntil(long deadlineNanos) {
+        long remainingNanos = deadlineNanos - System.nanoTime();
+        while (remainingNanos > 0 && !Thread.currentThread().isInterrupted()) {
+            LockSupport.parkNanos(remainingNanos);
+            remainingNanos = deadlineNanos - System.nanoTime();
         }
     }
 }

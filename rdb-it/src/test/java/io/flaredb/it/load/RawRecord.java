@@ -6,35 +6,38 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * What a raw key may hold: what was written last, or one of the writes of unknown outcome that came
- * after. Empty means absent. Owned by the key's writer.
+ * Models the valid states of one raw key: the last acknowledged write, or any later write with an
+ * unknown outcome. An empty state means that the key is absent. Only the key's writer uses an
+ * instance.
  */
 final class RawRecord {
     private Optional<Bytes> written = Optional.empty();
-    private final List<Optional<Bytes>> perhaps = new ArrayList<>();
+    private final List<Optional<Bytes>> indeterminate = new ArrayList<>();
 
     void acknowledged(Optional<Bytes> state) {
         written = state;
-        // Requests of one writer arrive in the order they were sent, so none of these can follow.
-        perhaps.clear();
+        // A writer's requests arrive in order, so no earlier write can apply after this one.
+        indeterminate.clear();
     }
 
     void unknown(Optional<Bytes> state) {
-        perhaps.add(state);
+        indeterminate.add(state);
     }
 
-    /** What was seen has been written, with all before it: none of that may be seen later. */
+    /**
+     * Returns whether the observed state is valid. Observing a write rules out all earlier states.
+     */
     boolean allows(Optional<Bytes> found) {
-        int seen = found.equals(written) ? -1 : perhaps.indexOf(found);
+        int seen = found.equals(written) ? -1 : indeterminate.indexOf(found);
         if (seen >= 0) {
             written = found;
-            perhaps.subList(0, seen + 1).clear();
+            indeterminate.subList(0, seen + 1).clear();
         }
         return found.equals(written);
     }
 
     @Override
     public String toString() {
-        return "written " + written + ", perhaps " + perhaps;
+        return written + " or one of " + indeterminate;
     }
 }

@@ -16,7 +16,10 @@ import java.util.Set;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 
-/** Puts, deletes and atomic batches on raw keys that nobody else writes; each value is unique. */
+/**
+ * Performs puts, deletes and atomic batches on a private set of raw keys. Every written value is
+ * unique.
+ */
 final class RawWriter implements Writer {
     private static final int KEYS = 64;
     private static final int BATCH_KEYS = 3;
@@ -26,8 +29,8 @@ final class RawWriter implements Writer {
     private final KeySpace keys;
     private final RandomGenerator random;
     private final Findings findings;
-    private final Map<Bytes, RawRecord> records = new HashMap<>();
-    private final RawRecord batch = new RawRecord(); // of all keys that are written only together
+    private final Map<Bytes, RawRecord> models = new HashMap<>();
+    private final RawRecord batch = new RawRecord(); // shared by all batch keys
     private long sequence;
 
     RawWriter(KeySpace keys, RandomGenerator random, Findings findings) {
@@ -39,17 +42,17 @@ final class RawWriter implements Writer {
     @Override
     public void step(FlareDb db) {
         Bytes key = keys.key("key" + random.nextInt(KEYS));
-        RawRecord record = records.computeIfAbsent(key, _ -> new RawRecord());
+        RawRecord model = models.computeIfAbsent(key, _ -> new RawRecord());
         switch (random.nextInt(10)) {
-            case 0 -> write(record, Optional.empty(), () -> db.raw().delete(key));
+            case 0 -> write(model, Optional.empty(), () -> db.raw().delete(key));
             case 1 -> {
                 Bytes value = uniqueValue();
                 write(batch, Optional.of(value), () -> db.raw().batchPut(batchOf(value)));
             }
-            case 2 -> read(db, key, record);
+            case 2 -> read(db, key, model);
             default -> {
                 Bytes value = uniqueValue();
-                write(record, Optional.of(value), () -> db.raw().put(key, value));
+                write(model, Optional.of(value), () -> db.raw().put(key, value));
             }
         }
     }
@@ -68,61 +71,62 @@ final class RawWriter implements Writer {
         return entries;
     }
 
-    private void write(RawRecord record, Optional<Bytes> state, Runnable operation) {
+    private void write(RawRecord model, Optional<Bytes> state, Runnable operation) {
         try {
             operation.run();
-            record.acknowledged(state);
+            model.acknowledged(state);
             findings.acknowledged();
         } catch (OutcomeUnknownException e) {
-            record.unknown(state);
+            model.unknown(state);
             findings.unknown(e);
         } catch (UnavailableException | RefusedException e) {
-            findings.refused(e); // surely no effect: the record stays as it is
+            findings.refused(e); // the operation had no effect, so the model is unchanged
         }
     }
 
-    private void read(FlareDb db, Bytes key, RawRecord record) {
+    private void read(FlareDb db, Bytes key, RawRecord model) {
         try {
-            compare(key, record, db.raw().get(key));
+            compare(key, model, db.raw().get(key));
         } catch (UnavailableException e) {
             findings.refused(e);
         }
     }
 
-    private void compare(Bytes key, RawRecord record, Optional<Bytes> found) {
-        if (!record.allows(found)) {
+    private void compare(Bytes key, RawRecord model, Optional<Bytes> found) {
+        if (!model.allows(found)) {
             findings.report(
-                    Kind.LOST_WRITE, "raw key " + key + " holds " + found + ", but: " + record);
+                    Kind.LOST_WRITE, "raw key " + key + " holds " + found + ", expected " + model);
         }
     }
 
     @Override
-    public void check(FlareDb db, boolean settled) {
+    public void check(FlareDb db, boolean storeRestarted) {
         Map<Bytes, Bytes> found = new HashMap<>();
         for (KeyValue entry : db.raw().scan(keys.range())) {
             found.put(entry.key(), entry.value());
         }
-        records.forEach((key, record) -> check(key, record, found.get(key), settled));
+        models.forEach((key, model) -> check(key, model, found.get(key), storeRestarted));
         Set<Bytes> batchKeys = batchOf(Bytes.EMPTY).keySet();
         batchKeys.forEach(key -> compare(key, batch, Optional.ofNullable(found.get(key))));
         if (batchKeys.stream().map(key -> Optional.ofNullable(found.get(key))).distinct().count()
                 > 1) {
-            findings.report(Kind.LOST_WRITE, "batch of " + keys.name() + " was written in part");
+            findings.report(Kind.LOST_WRITE, "batch of " + keys.name() + " was partially applied");
         }
-        if (settled) {
+        if (storeRestarted) {
             List<Bytes> any = List.copyOf(batchKeys);
             batch.acknowledged(Optional.ofNullable(found.get(any.getFirst())));
         }
-        Set<Bytes> strangers = new HashSet<>(found.keySet());
-        strangers.removeAll(records.keySet());
-        strangers.removeAll(batchKeys);
-        strangers.forEach(key -> findings.report(Kind.LOST_WRITE, "nobody wrote raw key " + key));
+        Set<Bytes> unexpectedKeys = new HashSet<>(found.keySet());
+        unexpectedKeys.removeAll(models.keySet());
+        unexpectedKeys.removeAll(batchKeys);
+        unexpectedKeys.forEach(key ->
+                findings.report(Kind.LOST_WRITE, "found a raw key that was never written: " + key));
     }
 
-    private void check(Bytes key, RawRecord record, @Nullable Bytes value, boolean settled) {
-        compare(key, record, Optional.ofNullable(value));
-        if (settled) {
-            record.acknowledged(Optional.ofNullable(value));
+    private void check(Bytes key, RawRecord model, @Nullable Bytes value, boolean storeRestarted) {
+        compare(key, model, Optional.ofNullable(value));
+        if (storeRestarted) {
+            model.acknowledged(Optional.ofNullable(value));
         }
     }
 }

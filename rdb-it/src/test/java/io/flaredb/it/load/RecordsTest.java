@@ -7,7 +7,7 @@ import io.flaredb.client.VersionedValue;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
-/** Would the load notice? Each test shows one wrong answer to a record, or one right one. */
+/** Tests that the load's models accept valid responses and detect invalid ones. */
 class RecordsTest {
     private static final Bytes A = Bytes.utf8("a");
     private static final Bytes B = Bytes.utf8("b");
@@ -17,7 +17,7 @@ class RecordsTest {
     private final CasRecord cas = new CasRecord();
 
     @Test
-    void rawRecordNoticesALostPutAndALostDelete() {
+    void rawModelDetectsLostPutAndLostDelete() {
         raw.acknowledged(Optional.of(A));
         raw.acknowledged(Optional.of(B));
         assertThat(raw.allows(Optional.of(B))).isTrue();
@@ -29,7 +29,7 @@ class RecordsTest {
     }
 
     @Test
-    void rawRecordAllowsEachUnknownWriteSinceTheLastAcknowledgedOne() {
+    void rawModelAllowsUnknownWritesAfterTheLastAcknowledgedWrite() {
         raw.unknown(Optional.of(A));
         raw.acknowledged(Optional.of(B));
         raw.unknown(Optional.of(C));
@@ -42,7 +42,7 @@ class RecordsTest {
     }
 
     @Test
-    void casRecordNoticesALostSwap() {
+    void casModelDetectsLostUpdate() {
         assertThat(cas.swapped(1, A)).isEmpty();
         assertThat(cas.swapped(2, B)).isEmpty();
 
@@ -51,7 +51,7 @@ class RecordsTest {
     }
 
     @Test
-    void casRecordNoticesALostDelete() {
+    void casModelDetectsLostDelete() {
         assertThat(cas.swapped(1, A)).isEmpty();
         cas.deleted();
 
@@ -59,7 +59,7 @@ class RecordsTest {
     }
 
     @Test
-    void casRecordNoticesAVersionThatComesTwice() {
+    void casModelDetectsReusedVersion() {
         assertThat(cas.swapped(5, A)).isEmpty();
         cas.deleted();
 
@@ -67,31 +67,31 @@ class RecordsTest {
     }
 
     @Test
-    void casRecordNoticesASwapThatSkipsAVersion() {
+    void casModelDetectsSkippedVersion() {
         assertThat(cas.swapped(1, A)).isEmpty();
 
         assertThat(cas.swapped(3, B)).isPresent();
     }
 
     @Test
-    void casRecordNoticesAnotherValueUnderTheSameVersion() {
+    void casModelDetectsDifferentValueWithSameVersion() {
         assertThat(cas.swapped(1, A)).isEmpty();
 
         assertThat(cas.found(state(1, B))).isPresent();
     }
 
     @Test
-    void casRecordAllowsAnUnknownSwapToHaveHappenedOrNot() {
+    void casModelAllowsBothOutcomesOfUnknownUpdate() {
         assertThat(cas.swapped(1, A)).isEmpty();
         cas.unknownPut(B);
 
         assertThat(cas.found(state(1, A))).isEmpty();
         assertThat(cas.found(state(2, B))).isEmpty();
-        assertThat(cas.found(state(1, A))).as("went back").isPresent();
+        assertThat(cas.found(state(1, A))).as("version decreased").isPresent();
     }
 
     @Test
-    void casRecordAllowsAnUnknownDeleteAndAnUnknownCreate() {
+    void casModelAllowsUnknownDeleteAndUnknownCreate() {
         assertThat(cas.swapped(1, A)).isEmpty();
         cas.unknownDelete();
         assertThat(cas.found(Optional.empty())).isEmpty();
@@ -100,7 +100,7 @@ class RecordsTest {
     }
 
     @Test
-    void casRecordNoticesAnUnknownCreateUnderAnOldVersion() {
+    void casModelDetectsUnknownCreateThatReusesAVersion() {
         assertThat(cas.swapped(3, A)).isEmpty();
         cas.deleted();
         cas.unknownPut(B);
@@ -109,7 +109,7 @@ class RecordsTest {
     }
 
     @Test
-    void casRecordNoticesAConflictWithTheExpectedVersion() {
+    void casModelDetectsConflictWithTheExpectedVersion() {
         assertThat(cas.swapped(1, A)).isEmpty();
 
         assertThat(cas.conflict(2)).isEmpty();
@@ -117,14 +117,14 @@ class RecordsTest {
     }
 
     @Test
-    void sharedCounterNoticesAVersionThatComesTwice() {
+    void sharedCounterDetectsDuplicateVersion() {
         Findings findings = new Findings();
         SharedCounter counter = new SharedCounter(findings);
-        counter.counted(1);
-        counter.counted(2);
+        counter.recordIncrement(1);
+        counter.recordIncrement(2);
         assertThat(findings.all()).isEmpty();
 
-        counter.counted(2);
+        counter.recordIncrement(2);
         assertThat(findings.all()).hasSize(1);
     }
 

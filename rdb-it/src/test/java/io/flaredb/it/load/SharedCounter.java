@@ -12,7 +12,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** One CAS key that several threads count up by {@code update}. One instance serves all of them. */
+/** Increments one contended CAS key with {@code update}. Several threads share one instance. */
 final class SharedCounter implements Writer {
     private static final Bytes KEY = Bytes.utf8("shared-counter");
 
@@ -28,7 +28,7 @@ final class SharedCounter implements Writer {
     @Override
     public void step(FlareDb db) {
         try {
-            counted(db.cas().update(KEY, SharedCounter::plusOne).version());
+            recordIncrement(db.cas().update(KEY, SharedCounter::plusOne).version());
             acknowledged.incrementAndGet();
             findings.acknowledged();
         } catch (OutcomeUnknownException e) {
@@ -39,11 +39,12 @@ final class SharedCounter implements Writer {
         }
     }
 
-    /** An update was acknowledged: no other one may ever have the same version. */
-    void counted(long version) {
+    /** Records an acknowledged increment and reports a violation if its version is a duplicate. */
+    void recordIncrement(long version) {
         if (!versions.add(version)) {
             findings.report(
-                    Kind.WRONG_VERSION, "shared counter has version %d twice".formatted(version));
+                    Kind.WRONG_VERSION,
+                    "shared counter returned version %d twice".formatted(version));
         }
     }
 
@@ -56,23 +57,23 @@ final class SharedCounter implements Writer {
     }
 
     @Override
-    public void check(FlareDb db, boolean settled) {
+    public void check(FlareDb db, boolean storeRestarted) {
         Optional<VersionedValue> found = db.cas().get(KEY);
         long count = found.map(entry -> parse(entry.value())).orElse(0L);
-        long least = acknowledged.get();
-        long most = least + unknown.get();
-        if (count < least || count > most) {
+        long min = acknowledged.get();
+        long max = min + unknown.get();
+        if (count < min || count > max) {
             findings.report(
                     Kind.LOST_WRITE,
-                    "shared counter is at %d, expected %d to %d".formatted(count, least, most));
+                    "shared counter is at %d, expected %d to %d".formatted(count, min, max));
         }
         long version = found.map(VersionedValue::version).orElse(0L);
-        if (version < count) { // never deleted; the first one may be above what others deleted
+        if (version < count) { // the key is never deleted, but its first version may exceed 1
             findings.report(
                     Kind.WRONG_VERSION,
                     "shared counter at %d has version %d".formatted(count, version));
         }
-        if (settled) {
+        if (storeRestarted) {
             acknowledged.set(count);
             unknown.set(0);
         }

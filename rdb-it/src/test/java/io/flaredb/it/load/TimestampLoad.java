@@ -14,8 +14,8 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.random.RandomGenerator;
 
 /**
- * Threads that take timestamps and go on whatever happens. Each timestamp must be above all that
- * any thread had before it was asked for, and none may come twice.
+ * A background workload that requests timestamps and keeps running through faults. It checks that
+ * every timestamp is unique and exceeds all timestamps that any thread received before the request.
  */
 public final class TimestampLoad implements AutoCloseable {
     private static final int MAX_COUNT = 100;
@@ -23,13 +23,13 @@ public final class TimestampLoad implements AutoCloseable {
     private final Findings findings;
     private final Workers workers;
     private final AtomicLong highest = new AtomicLong();
-    private final Queue<TimestampRange> given = new ConcurrentLinkedQueue<>();
+    private final Queue<TimestampRange> received = new ConcurrentLinkedQueue<>();
 
     /**
      * Starts the threads.
      *
-     * @param clients must be closed by the caller, after the load
-     * @param perSecond how often each thread takes some, at most
+     * @param clients the clients, which the caller must close after closing the load
+     * @param perSecond the maximum request rate of each thread
      */
     public TimestampLoad(
             List<FlareDb> clients,
@@ -42,32 +42,33 @@ public final class TimestampLoad implements AutoCloseable {
         SplittableRandom random = new SplittableRandom(seed);
         for (FlareDb client : clients) {
             for (int i = 0; i < threadsPerClient; i++) {
-                RandomGenerator threadsOwn = random.split();
-                workers.add("timestamps", perSecond, () -> take(client, threadsOwn));
+                RandomGenerator threadRandom = random.split();
+                workers.add("timestamps", perSecond, () -> request(client, threadRandom));
             }
         }
     }
 
-    private void take(FlareDb client, RandomGenerator random) {
+    private void request(FlareDb client, RandomGenerator random) {
         long before = highest.get();
         try {
             TimestampRange range = client.tso().next(random.nextInt(1, MAX_COUNT));
-            highest.accumulateAndGet(range.last(), Math::max); // 46 bits of time: below 2^63
-            given.add(range);
+            highest.accumulateAndGet(
+                    range.last(), Math::max); // signed comparison is safe below 2^63
+            received.add(range);
             findings.timestamps(range.count());
             if (range.first() <= before) {
-                findings.report(Kind.WRONG_TIMESTAMP, range + " was given after " + before);
+                findings.report(Kind.WRONG_TIMESTAMP, range + " was issued after " + before);
             }
         } catch (UnavailableException e) {
-            // The PD is down or busy: a timestamp that is not given breaks no promise.
+            // The PD is down or overloaded. A failed request violates no guarantee.
         }
     }
 
-    /** Ends the threads, then compares each timestamp with every other one. */
+    /** Stops the threads, then checks that no two timestamp ranges overlap. */
     @Override
     public void close() throws InterruptedException {
         workers.close();
-        List<TimestampRange> sorted = new ArrayList<>(given);
+        List<TimestampRange> sorted = new ArrayList<>(received);
         sorted.sort(Comparator.comparingLong(TimestampRange::first));
         for (int i = 1; i < sorted.size(); i++) {
             if (sorted.get(i).first() <= sorted.get(i - 1).last()) {

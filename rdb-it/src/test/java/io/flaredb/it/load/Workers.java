@@ -4,9 +4,9 @@ import io.flaredb.it.load.Findings.Kind;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Threads that each repeat a step of their own until they are closed. */
+/** A group of threads, each of which repeats its own step until the group is closed. */
 final class Workers implements AutoCloseable {
-    /** One step. */
+    /** One iteration of a worker thread. */
     interface Step {
         void run() throws InterruptedException;
     }
@@ -16,7 +16,9 @@ final class Workers implements AutoCloseable {
     private volatile boolean closed;
 
     /**
-     * @param findings are told of each exception that a step throws; the thread goes on
+     * Creates an empty group.
+     *
+     * @param findings receives every exception that a step throws; the thread then continues
      */
     Workers(Findings findings) {
         this.findings = findings;
@@ -25,7 +27,7 @@ final class Workers implements AutoCloseable {
     /**
      * Starts a thread.
      *
-     * @param perSecond steps, at most
+     * @param perSecond the maximum number of steps per second
      */
     void add(String name, double perSecond, Step step) {
         threads.add(Thread.ofPlatform().name("load-" + name).start(() -> repeat(perSecond, step)));
@@ -45,7 +47,7 @@ final class Workers implements AutoCloseable {
         }
     }
 
-    /** Ends all threads. What they have done is then seen by the caller. */
+    /** Stops and joins all threads, which makes their effects visible to the caller. */
     @Override
     public void close() throws InterruptedException {
         closed = true;

@@ -2,16 +2,18 @@ package io.flaredb.it.load;
 
 import io.flaredb.client.FlareDb;
 
-/** One thread's part of the load. */
+/** A source of writes that can verify its acknowledged writes against the database. */
 interface Writer {
-    /** Does one operation and remembers its outcome. Called by one thread, through the gate. */
+    /**
+     * Performs one operation and records its outcome. Called by a worker thread inside the gate.
+     */
     void step(FlareDb db);
 
     /**
-     * Compares all that is remembered with the database. Called while the gate is closed.
+     * Compares the recorded outcomes with the database. Called while the gate is closed.
      *
-     * @param settled nothing sent before can still happen, since the store was restarted meanwhile:
-     *     what is found now is the only possible state
+     * @param storeRestarted whether the store has restarted since the last request; if so, no
+     *     earlier request can still apply, and the observed state becomes the only valid one
      */
-    void check(FlareDb db, boolean settled);
+    void check(FlareDb db, boolean storeRestarted);
 }

@@ -1,9 +1,9 @@
 /**
- * A write load that remembers what it was promised, and checks the database against it.
+ * A background workload that records its acknowledged writes and verifies the database against
+ * them.
  *
- * <p>Each key has one writer thread, which alone owns the record of it while the load runs. After
- * an operation whose outcome is unknown the record holds more than one possible state, and any of
- * them is right.
+ * <p>Except for the shared counter, each key has a single writer thread, which owns the key's model
+ * while the load runs. After an operation with an unknown outcome, the model allows several states.
  */
 @NullMarked
 package io.flaredb.it.load;

@@ -5,14 +5,14 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 
-/** Runs client commands against one PD, each in a process of its own. */
+/** Runs {@code flaredb} client commands against one PD, each in a separate process. */
 public record Cli(String pdAddress) {
-    /** Runs {@code flaredb} with these arguments and waits for its end. */
+    /** Runs {@code flaredb} with the given arguments and waits for it to exit. */
     public Finished run(String... arguments) {
         return start(arguments).awaitExit();
     }
 
-    /** Starts {@code flaredb} with these arguments. */
+    /** Starts {@code flaredb} with the given arguments and returns without waiting. */
     public FlareProcess start(String... arguments) {
         List<String> command = new ArrayList<>(Installation.flaredb(arguments));
         return FlareProcess.start(command, Map.of("FLAREDB_PD", pdAddress));

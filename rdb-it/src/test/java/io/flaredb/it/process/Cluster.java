@@ -6,9 +6,9 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One PD and one store as processes of their own, under addresses that stay the same over restarts.
+ * A cluster of one PD process and one store process. Both keep their addresses across restarts.
  *
- * <p>For one thread.
+ * <p>This class is not thread-safe.
  */
 public final class Cluster implements AutoCloseable {
     private final String pdAddress = FreePorts.address();
@@ -20,11 +20,13 @@ public final class Cluster implements AutoCloseable {
     private @Nullable FlareProcess server;
 
     /**
-     * @param folder where both data folders are made
-     * @param environment added to the environment of both processes
+     * Creates a cluster without starting it.
+     *
+     * @param directory the parent of both data directories
+     * @param environment additional environment variables for both processes
      */
-    public Cluster(Path folder, Map<String, String> environment) {
-        this(folder.resolve("pd"), folder.resolve("server"), environment);
+    public Cluster(Path directory, Map<String, String> environment) {
+        this(directory.resolve("pd"), directory.resolve("server"), environment);
     }
 
     public Cluster(Path pdData, Path serverData, Map<String, String> environment) {
@@ -33,12 +35,15 @@ public final class Cluster implements AutoCloseable {
         this.environment = environment;
     }
 
-    /** A cluster that runs. */
-    public static Cluster started(Path folder) {
-        return new Cluster(folder, Map.of()).start();
+    /** Creates and starts a cluster. */
+    public static Cluster started(Path directory) {
+        return new Cluster(directory, Map.of()).start();
     }
 
-    /** Starts what does not run, PD and store at once, and waits until both are ready. */
+    /**
+     * Starts the PD and the store concurrently, unless already running, and waits until both are
+     * ready.
+     */
     public Cluster start() {
         launch(environment);
         pd().awaitReady();
@@ -47,12 +52,12 @@ public final class Cluster implements AutoCloseable {
     }
 
     /**
-     * Starts both in another environment, say one that ends them while they start, and waits until
-     * each has ended or serves; then neither runs.
+     * Starts both processes with a different environment, such as one that crashes them during
+     * startup. Waits until they are ready or have exited, then kills them.
      */
     public void startAndKill(Map<String, String> otherEnvironment) {
         launch(otherEnvironment);
-        // The store only comes as far as its PD lets it.
+        // The store cannot finish starting without the PD.
         if (pd().isReadyBeforeItEnds()) {
             server().isReadyBeforeItEnds();
         }
@@ -82,39 +87,39 @@ public final class Cluster implements AutoCloseable {
         return FlareProcess.start(Installation.flaredb(arguments), environment);
     }
 
-    /** Ends the PD as {@code kill -9} does. */
+    /** Kills the PD with SIGKILL. */
     public void killPd() {
         pd().kill();
         pd = null;
     }
 
-    /** Ends the store as {@code kill -9} does. */
+    /** Kills the store with SIGKILL. */
     public void killServer() {
         server().kill();
         server = null;
     }
 
-    /** Starts the store and waits until it is ready, or has ended without. */
+    /** Starts the store. Returns true once it is ready, or false if it exits first. */
     public boolean tryStartServer() {
         launch(environment);
         return server().isReadyBeforeItEnds();
     }
 
-    /** Waits until the store has ended by itself. */
+    /** Waits for the store to exit on its own. */
     public Finished awaitServerEnd() {
         Finished finished = server().awaitExit();
         server = null;
         return finished;
     }
 
-    /** Asks the PD to end and waits until it has. */
+    /** Sends SIGTERM to the PD and waits for it to exit. */
     public Finished terminatePd() {
         Finished finished = pd().terminate();
         pd = null;
         return finished;
     }
 
-    /** Asks the store to end and waits until it has. */
+    /** Sends SIGTERM to the store and waits for it to exit. */
     public Finished terminateServer() {
         Finished finished = server().terminate();
         server = null;
@@ -131,7 +136,7 @@ public final class Cluster implements AutoCloseable {
 
     private static FlareProcess running(@Nullable FlareProcess process, String name) {
         if (process == null) {
-            throw new IllegalStateException("the " + name + " does not run");
+            throw new IllegalStateException("the " + name + " is not running");
         }
         return process;
     }

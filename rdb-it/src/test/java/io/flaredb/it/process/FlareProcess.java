@@ -19,28 +19,32 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * One child process, ended at the latest when it is closed or this JVM ends.
+ * A child process of a test. It is killed when it is closed or when this JVM exits.
  *
- * <p>May be used by several threads.
+ * <p>This class is thread-safe.
  */
 public final class FlareProcess implements AutoCloseable {
-    /** Generous, for a busy machine; nothing waits that long unless it has failed. */
+    /**
+     * The default timeout for waits. It is long enough that only a failing test reaches it, even on
+     * a loaded machine.
+     */
     public static final Duration DEADLINE = Duration.ofMinutes(3);
 
     static final String JAVA_OPTIONS_PROPERTY = "flaredb.it.javaOptions";
 
-    /** Options for Java in each FlareDB under test, before those that a test gives. */
+    /** JVM options for every FlareDB process under test. Options set by a test override them. */
     static final String JAVA_OPTIONS = System.getProperty(JAVA_OPTIONS_PROPERTY, "");
 
-    /** Java tells on stderr that it takes them. */
-    private static final Set<String> OPTIONS_OF_JAVA =
+    /** Variables that make the JVM print a notice to stderr. */
+    private static final Set<String> JVM_OPTION_VARIABLES =
             Set.of("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS");
 
     private static final Pattern READY = Pattern.compile("flaredb \\w+ ready: .*");
     private static final Set<Process> RUNNING = ConcurrentHashMap.newKeySet();
 
     static {
-        Runtime.getRuntime().addShutdownHook(new Thread(() -> RUNNING.forEach(FlareProcess::end)));
+        Runtime.getRuntime()
+                .addShutdownHook(new Thread(() -> RUNNING.forEach(FlareProcess::killTree)));
     }
 
     private final List<String> command;
@@ -55,18 +59,22 @@ public final class FlareProcess implements AutoCloseable {
         this.stderr = new Output("stderr-" + process.pid(), process.getErrorStream());
     }
 
-    /** Starts a command with this process's environment and {@code environment} on top. */
+    /** Starts a command with this process's environment plus {@code environment}. */
     public static FlareProcess start(List<String> command, Map<String, String> environment) {
         ProcessBuilder builder = new ProcessBuilder(command);
         builder.directory(Installation.root().toFile());
-        // A developer's own settings must not reach the process under test.
+        // Keep the developer's settings from affecting the process under test.
         builder.environment()
                 .keySet()
-                .removeIf(name -> name.startsWith("FLAREDB_") || OPTIONS_OF_JAVA.contains(name));
+                .removeIf(
+                        name -> name.startsWith("FLAREDB_") || JVM_OPTION_VARIABLES.contains(name));
         builder.environment().put("FLAREDB_JAVA_HOME", Installation.javaHome().toString());
         builder.environment().putAll(environment);
         builder.environment()
-                .merge(Place.JAVA_OPTS, JAVA_OPTIONS, (given, ofAll) -> ofAll + " " + given);
+                .merge(
+                        Place.JAVA_OPTS,
+                        JAVA_OPTIONS,
+                        (fromTest, common) -> common + " " + fromTest);
         try {
             Process process = builder.start();
             RUNNING.add(process);
@@ -77,24 +85,24 @@ public final class FlareProcess implements AutoCloseable {
         }
     }
 
-    /** Starts {@code flaredb} with these arguments. */
+    /** Starts {@code flaredb} with the given arguments. */
     public static FlareProcess flaredb(String... arguments) {
         return start(Installation.flaredb(arguments), Map.of());
     }
 
     /**
-     * Waits for the line by which {@code dev}, {@code pd} and {@code server} tell that they serve.
+     * Waits for the ready line that {@code dev}, {@code pd} and {@code server} print after startup.
      *
-     * @throws IllegalStateException if the process ends before that
+     * @throws IllegalStateException if the process exits first
      */
     public ReadyLine awaitReady() {
         if (!isReadyBeforeItEnds()) {
-            throw new IllegalStateException("ended before it was ready: " + this);
+            throw new IllegalStateException("exited before it was ready: " + this);
         }
         return readyLine().orElseThrow();
     }
 
-    /** Waits until the process serves, or has ended without. */
+    /** Returns true once the process is ready, or false if it exits first. */
     public boolean isReadyBeforeItEnds() {
         await("ready line of " + this)
                 .atMost(DEADLINE)
@@ -104,16 +112,16 @@ public final class FlareProcess implements AutoCloseable {
     }
 
     /**
-     * Waits until these words are among what the process has told on its standard error.
+     * Waits until the process's standard error contains the given text.
      *
-     * @throws IllegalStateException if it ends without
+     * @throws IllegalStateException if the process exits without printing it
      */
-    public void awaitWord(String words) {
-        await("\"" + words + "\" from " + this)
+    public void awaitWord(String text) {
+        await("\"" + text + "\" from " + this)
                 .atMost(DEADLINE)
-                .until(() -> stderr.text().contains(words) || !process.isAlive());
-        if (!process.isAlive() && !awaitExit().stderr().contains(words)) {
-            throw new IllegalStateException("ended without \"" + words + "\": " + this);
+                .until(() -> stderr.text().contains(text) || !process.isAlive());
+        if (!process.isAlive() && !awaitExit().stderr().contains(text)) {
+            throw new IllegalStateException("exited without printing \"" + text + "\": " + this);
         }
     }
 
@@ -121,7 +129,7 @@ public final class FlareProcess implements AutoCloseable {
         return stdout.first(READY.asMatchPredicate()).map(ReadyLine::new);
     }
 
-    /** Waits until the process has ended by itself. */
+    /** Waits for the process to exit on its own. */
     public Finished awaitExit() {
         try {
             if (!process.waitFor(DEADLINE.toSeconds(), TimeUnit.SECONDS)) {
@@ -138,31 +146,31 @@ public final class FlareProcess implements AutoCloseable {
         return new Finished(process.exitValue(), stdout.text(), stderr.text());
     }
 
-    /** Ends the process as {@code kill -9} does, and waits until it is gone. */
+    /** Kills the process with SIGKILL and waits for it to exit. */
     public void kill() {
-        process.toHandle().destroyForcibly(); // alone: what it has started must notice by itself
+        process.toHandle().destroyForcibly(); // not its children: they must detect the exit
         awaitExit();
     }
 
-    /** Asks the process to end (SIGTERM) and waits until it has. */
+    /** Sends SIGTERM to the process and waits for it to exit. */
     public Finished terminate() {
         process.toHandle().destroy();
         return awaitExit();
     }
 
     /**
-     * Stops the process in its tracks (SIGSTOP) until {@link #resume()}; Linux only. Nothing
-     * happens if it has ended.
+     * Suspends the process with SIGSTOP until {@link #resume()} is called. Has no effect if the
+     * process has exited. Works only on Linux.
      */
     public void pause() {
         signal("STOP");
-        await("stop of " + this)
+        await("suspension of " + this)
                 .atMost(DEADLINE)
                 .pollInterval(Duration.ofMillis(1))
                 .until(() -> !process.isAlive() || isPaused());
     }
 
-    /** Whether every thread of the process has stopped, which a signal alone does not wait for. */
+    /** Returns whether all threads have stopped. Signal delivery is asynchronous. */
     private boolean isPaused() throws IOException {
         try (Stream<Path> threads =
                 Files.list(Path.of("/proc", Long.toString(process.pid()), "task"))) {
@@ -174,18 +182,18 @@ public final class FlareProcess implements AutoCloseable {
             }
             return true;
         } catch (NoSuchFileException e) {
-            return false; // a thread, or the process, has just ended: look again
+            return false; // a thread or the process just exited; the caller polls again
         }
     }
 
-    /** Lets a paused process go on; nothing happens if it has ended. */
+    /** Resumes a paused process. Has no effect if the process has exited. */
     public void resume() {
         signal("CONT");
     }
 
     /**
-     * Does what Ctrl-C in its terminal would: SIGINT for all of its process group, which must be
-     * its own.
+     * Simulates Ctrl-C by sending SIGINT to the process group. The process must be the group
+     * leader.
      */
     public void interruptGroup() {
         signal("INT", "-" + process.pid());
@@ -195,16 +203,16 @@ public final class FlareProcess implements AutoCloseable {
         signal(name, Long.toString(process.pid()));
     }
 
-    private void signal(String name, String to) {
-        Finished kill = start(List.of("kill", "-" + name, "--", to), Map.of()).awaitExit();
-        if (kill.exitCode() != 0 && !isAboutToBeGone()) {
+    private void signal(String name, String target) {
+        Finished kill = start(List.of("kill", "-" + name, "--", target), Map.of()).awaitExit();
+        if (kill.exitCode() != 0 && !exitsShortly()) {
             throw new IllegalStateException(
-                    "no SIG" + name + " for " + this + ": " + kill.stderr());
+                    "cannot send SIG" + name + " to " + this + ": " + kill.stderr());
         }
     }
 
-    /** Whether it has ended, though nobody may have been told yet. */
-    private boolean isAboutToBeGone() {
+    /** Waits briefly for an exit that this JVM may not have observed yet. */
+    private boolean exitsShortly() {
         try {
             return process.waitFor(1, TimeUnit.SECONDS);
         } catch (InterruptedException e) {
@@ -217,42 +225,46 @@ public final class FlareProcess implements AutoCloseable {
         return process.isAlive();
     }
 
-    /** The Java processes that it has started and that still run. */
+    /** Returns the running Java child processes. */
     public List<ProcessHandle> children() {
         return process.children()
                 .filter(child -> child.info().command().orElse("").endsWith("java"))
                 .toList();
     }
 
-    /** How many lines the process has written to its standard output so far. */
+    /** Returns the number of lines written to standard output so far. */
     public int stdoutLines() {
         return stdout.lines().size();
     }
 
-    /** What the process has written to its standard output so far. */
+    /** Returns the standard output written so far. */
     public String stdout() {
         return stdout.text();
     }
 
-    /** What the process has written to its standard error so far. */
+    /** Returns the standard error written so far. */
     public String stderr() {
         return stderr.text();
     }
 
     /**
-     * Ends the process if it still runs, and all that it has started: a script could not any more.
+     * Kills the process and all its descendants, because a killed script cannot clean up its
+     * children.
      */
     @Override
     public void close() {
-        end(process);
+        killTree(process);
         RUNNING.remove(process);
     }
 
-    /** By handles: a Process would also close the streams before its last words are read. */
-    private static void end(Process process) {
-        List<ProcessHandle> started = process.descendants().toList();
+    /**
+     * Uses process handles, because {@code Process.destroy} would discard output that is still
+     * unread.
+     */
+    private static void killTree(Process process) {
+        List<ProcessHandle> descendants = process.descendants().toList();
         process.toHandle().destroyForcibly();
-        started.forEach(ProcessHandle::destroyForcibly);
+        descendants.forEach(ProcessHandle::destroyForcibly);
     }
 
     @Override
@@ -260,22 +272,29 @@ public final class FlareProcess implements AutoCloseable {
         return "%s\nstdout: %s\nstderr: %s".formatted(command, stdout.text(), stderr.text());
     }
 
-    /** How a process ended. */
+    /** The exit code and output of a process that has exited. */
     public record Finished(int exitCode, String stdout, String stderr) {
-        /** The line in which the process tells what was wrong: its last, and no stack trace. */
+        /**
+         * Returns the final error message, which is the last line of standard error.
+         *
+         * @throws AssertionError if that line is not a FlareDB error or the output has a stack
+         *     trace
+         */
         public String complaint() {
             String last = stderr.substring(stderr.lastIndexOf('\n') + 1);
             if (!last.startsWith("flaredb: ") || stderr.contains("\tat ")) {
-                throw new AssertionError("no clear line of what is wrong in: " + this);
+                throw new AssertionError(
+                        "expected a one-line error without a stack trace in: " + this);
             }
             return last;
         }
     }
 
-    /** The line by which a process tells that it serves, and where. */
+    /** The line that a process prints when it is ready. It contains the listen addresses. */
     public record ReadyLine(String text) {
         /**
-         * The address behind a word of the line, say {@code pd}; the first one for {@code ready:}.
+         * Returns the token that follows {@code word}, such as the address after {@code pd} or
+         * {@code ready:}.
          */
         public String after(String word) {
             Matcher matcher = Pattern.compile(Pattern.quote(word) + " (\\S+)").matcher(text);

@@ -8,9 +8,9 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 class FlareProcessTest {
-    /** As a server does whose disk fails: its end and a pause may come at the same time. */
+    /** A server with a failing disk can exit just as a test pauses it. */
     @Test
-    void canBePausedAndResumedAfterItHasEnded() {
+    void pauseAndResumeHaveNoEffectAfterExit() {
         try (FlareProcess process = FlareProcess.start(List.of("sh", "-c", "exit 3"), Map.of())) {
             await().atMost(FlareProcess.DEADLINE).until(() -> !process.isAlive());
 
@@ -21,15 +21,15 @@ class FlareProcessTest {
         }
     }
 
-    /** As a script that takes too long, and could not end its servers any more. */
+    /** A script that is killed after a timeout cannot stop its own servers. */
     @Test
-    void endsWhatItHasStartedWhenItIsClosed() {
-        ProcessHandle started;
+    void closeKillsDescendants() {
+        ProcessHandle child;
         try (FlareProcess script =
                 FlareProcess.start(List.of("sh", "-c", "sleep 1000 & echo $!; wait"), Map.of())) {
             await().atMost(FlareProcess.DEADLINE).until(() -> script.stdoutLines() == 1);
-            started = ProcessHandle.of(Long.parseLong(script.stdout().strip())).orElseThrow();
+            child = ProcessHandle.of(Long.parseLong(script.stdout().strip())).orElseThrow();
         }
-        await().atMost(FlareProcess.DEADLINE).until(() -> !started.isAlive());
+        await().atMost(FlareProcess.DEADLINE).until(() -> !child.isAlive());
     }
 }

@@ -9,11 +9,11 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
 
-/** What operators do to data folders. */
+/** Copies and restores directory trees, as an operator does with backups of a data directory. */
 public final class Folders {
     private Folders() {}
 
-    /** Copies a folder with all that is in it to a place where there is nothing. */
+    /** Copies a directory recursively. The target must not exist. */
     public static void copy(Path from, Path to) {
         for (Path file : tree(from)) {
             try {
@@ -27,21 +27,21 @@ public final class Folders {
         }
     }
 
-    /** Puts a copy in place of a folder. */
-    public static void restore(Path copy, Path folder) {
-        delete(folder);
-        copy(copy, folder);
+    /** Replaces {@code directory} with the contents of {@code copy}. */
+    public static void restore(Path copy, Path directory) {
+        delete(directory);
+        copy(copy, directory);
     }
 
-    private static void delete(Path folder) {
-        for (Path file : tree(folder).reversed()) {
+    private static void delete(Path directory) {
+        for (Path file : tree(directory).reversed()) {
             file.toFile().delete();
         }
     }
 
-    /** A folder and all below it, each folder before what is in it. */
-    public static List<Path> tree(Path folder) {
-        try (Stream<Path> tree = Files.walk(folder)) {
+    /** Lists a directory recursively, including itself. Each directory precedes its contents. */
+    public static List<Path> tree(Path directory) {
+        try (Stream<Path> tree = Files.walk(directory)) {
             return tree.sorted(Comparator.naturalOrder()).toList();
         } catch (IOException e) {
             throw new UncheckedIOException(e);

@@ -8,29 +8,29 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
 
-/** Finds ports for processes that must come back under the same address after a restart. */
+/** Allocates ports for processes that must keep their address across restarts. */
 public final class FreePorts {
-    // Below Linux's ephemeral ports: while a process is down its port must not be given to an
-    // outgoing connection, least of all to a client's own attempt to reach that port.
-    private static final int FIRST = 10_240;
-    private static final int LAST = 32_767;
+    // The range is below Linux's ephemeral ports. While a process is down, its port must not be
+    // assigned to an outgoing connection, such as a client's attempt to connect to that same port.
+    private static final int MIN_PORT = 10_240;
+    private static final int MAX_PORT = 32_767;
 
-    /** Each is given once: whoever has it may be down just now. */
-    private static final Set<Integer> GIVEN = ConcurrentHashMap.newKeySet();
+    /** A port is never allocated twice, because its owner may be only temporarily down. */
+    private static final Set<Integer> ALLOCATED = ConcurrentHashMap.newKeySet();
 
     private FreePorts() {}
 
-    /** A loopback address that nobody listens on, as {@code host:port}. */
+    /** Returns an unused loopback address as {@code host:port}. */
     public static String address() {
         while (true) {
-            int port = ThreadLocalRandom.current().nextInt(FIRST, LAST + 1);
+            int port = ThreadLocalRandom.current().nextInt(MIN_PORT, MAX_PORT + 1);
             try (ServerSocket socket = new ServerSocket()) {
                 socket.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), port));
-                if (GIVEN.add(port)) {
+                if (ALLOCATED.add(port)) {
                     return "127.0.0.1:" + port;
                 }
-            } catch (IOException taken) {
-                // try another one
+            } catch (IOException inUse) {
+                // Try another port.
             }
         }
     }

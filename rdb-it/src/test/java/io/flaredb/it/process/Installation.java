@@ -5,14 +5,16 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 
-/** The FlareDB under test: this source tree and the command built in it. */
+/** Locates the source tree under test and builds command lines for its executables. */
 public final class Installation {
-    /** Java's option for a program that ends before better compiled code would pay. */
+    /**
+     * The JVM option that disables the C2 compiler, which does not benefit short-lived programs.
+     */
     public static final String QUICKLY_COMPILED = "-XX:TieredStopAtLevel=1";
 
     private Installation() {}
 
-    /** The root of the source tree. */
+    /** Returns the root of the source tree. */
     public static Path root() {
         Path module = Path.of("").toAbsolutePath();
         for (Path dir = module; dir != null; dir = dir.getParent()) {
@@ -25,8 +27,8 @@ public final class Installation {
     }
 
     /**
-     * The command {@code flaredb} with these arguments. The script becomes the Java process (exec),
-     * so it is the one to send signals to.
+     * Returns the command line that runs {@code flaredb} with the given arguments. The launcher
+     * script execs the JVM, so signals sent to the started process reach the JVM.
      */
     public static List<String> flaredb(String... arguments) {
         Path jar = root().resolve("rdb-cli/target/flaredb.jar");
@@ -40,10 +42,11 @@ public final class Installation {
     }
 
     /**
-     * The command of a short Java program that has this test's classes, and starts FlareDB as this
-     * test would.
+     * Returns the command line for a short-lived Java program that uses the test class path.
+     * FlareDB processes started by that program get the same JVM options as those started by this
+     * test.
      *
-     * @param arguments Java's options, a class or a source file, and its arguments
+     * @param arguments JVM options, a main class or source file, and the program's arguments
      */
     public static List<String> program(String... arguments) {
         List<String> command =
@@ -61,12 +64,12 @@ public final class Installation {
         return command;
     }
 
-    /** The java that runs this test. */
+    /** Returns the {@code java} executable of this JVM. */
     public static String java() {
         return javaHome().resolve("bin/java").toString();
     }
 
-    /** The home of the java that runs this test. */
+    /** Returns the home directory of this JVM. */
     static Path javaHome() {
         return Path.of(System.getProperty("java.home"));
     }

@@ -13,10 +13,10 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A PD or server that is ended and started again in the same place. What each of its processes told
- * is kept in a file.
+ * A PD or server that can be stopped and restarted with the same address and data directory. The
+ * output of each process is appended to a log file.
  *
- * <p>For one thread.
+ * <p>This class is not thread-safe.
  */
 public final class Node implements AutoCloseable {
     private final String name;
@@ -27,9 +27,11 @@ public final class Node implements AutoCloseable {
     private long storeId;
 
     /**
-     * @param name for messages
-     * @param arguments of {@code flaredb}, without address and data folder
-     * @param log grows by what a process told whenever one has ended
+     * Creates a node without starting it.
+     *
+     * @param name the name used in messages
+     * @param arguments the {@code flaredb} arguments, without the address and data directory
+     * @param log the file to which the output of each process is appended when it exits
      */
     public Node(String name, Place place, List<String> arguments, Path log) {
         this.name = name;
@@ -38,18 +40,18 @@ public final class Node implements AutoCloseable {
         this.log = log;
     }
 
-    /** Starts it; {@link #awaitReady} waits until it serves. */
+    /** Starts the process without waiting; see {@link #awaitReady}. */
     public void launch() {
         if (process != null) {
-            throw new IllegalStateException(name + " runs already");
+            throw new IllegalStateException(name + " is already running");
         }
         process = place.start(arguments);
     }
 
     /**
-     * Waits until it serves, or has ended; then it does not run.
+     * Waits until the process is ready or has exited.
      *
-     * @return how it ended; empty: it serves
+     * @return empty if the process is ready; otherwise its result, and the node counts as stopped
      */
     public Optional<Finished> awaitReady() {
         if (running().isReadyBeforeItEnds()) {
@@ -58,30 +60,30 @@ public final class Node implements AutoCloseable {
             }
             return Optional.empty();
         }
-        return Optional.of(end(running().awaitExit()));
+        return Optional.of(recordExit(running().awaitExit()));
     }
 
-    /** Ends it as {@code kill -9} does; also if it is paused or has ended by itself. */
+    /** Kills the process with SIGKILL. The process may be paused or may already have exited. */
     public void kill() {
         FlareProcess killed = running();
         killed.kill();
-        end(killed.awaitExit());
+        recordExit(killed.awaitExit());
     }
 
-    /** Asks it to end and waits until it has. */
+    /** Sends SIGTERM to the process and waits for it to exit. */
     public Finished stop() {
-        return end(running().terminate());
+        return recordExit(running().terminate());
     }
 
-    /** How it ended, if it has done so by itself since it was started; then it does not run. */
+    /** If the process has exited on its own, marks the node as stopped and returns the result. */
     public Optional<Finished> endedByItself() {
         if (process == null || process.isAlive()) {
             return Optional.empty();
         }
-        return Optional.of(end(process.awaitExit()));
+        return Optional.of(recordExit(process.awaitExit()));
     }
 
-    private Finished end(Finished finished) {
+    private Finished recordExit(Finished finished) {
         process = null;
         try {
             Files.writeString(
@@ -100,14 +102,14 @@ public final class Node implements AutoCloseable {
         return finished;
     }
 
-    /** Deletes all its data; it must not run. */
+    /** Deletes the contents of the data directory. The node must be stopped. */
     public void wipe() {
         if (process != null) {
-            throw new IllegalStateException(name + " runs");
+            throw new IllegalStateException(name + " is still running");
         }
         try (Stream<Path> files = Files.walk(place.data())) {
             for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
-                if (!file.equals(place.data())) { // which may be where a disk is mounted
+                if (!file.equals(place.data())) { // the directory itself may be a mount point
                     Files.delete(file);
                 }
             }
@@ -116,29 +118,34 @@ public final class Node implements AutoCloseable {
         }
     }
 
-    /** Stops it in its tracks. */
+    /** Suspends the process with SIGSTOP. */
     public void pause() {
         running().pause();
     }
 
-    /** Lets it go on; nothing happens if it has been ended meanwhile. */
+    /** Resumes the process. Has no effect if the node has been stopped. */
     public void resume() {
         if (process != null) {
             process.resume();
         }
     }
 
-    /** Whether it was started and not ended by a call; it may have ended by itself. */
+    /**
+     * Returns whether the node was started and not yet marked as stopped. The process may have
+     * exited.
+     */
     public boolean isStarted() {
         return process != null;
     }
 
-    /** Whether its process is there; it may be paused. */
+    /** Returns whether the process is alive. A paused process counts as alive. */
     public boolean isRunning() {
         return process != null && process.isAlive();
     }
 
-    /** What its present process has told. */
+    /**
+     * Returns the standard error of the current process, or an empty string if the node is stopped.
+     */
     public String told() {
         return process == null ? "" : process.stderr();
     }
@@ -146,7 +153,7 @@ public final class Node implements AutoCloseable {
     private FlareProcess running() {
         FlareProcess running = process;
         if (running == null) {
-            throw new IllegalStateException(name + " does not run");
+            throw new IllegalStateException(name + " is not running");
         }
         return running;
     }
@@ -159,7 +166,7 @@ public final class Node implements AutoCloseable {
         return place;
     }
 
-    /** The id under which PD knew this server when it was last ready; 0 for a PD. */
+    /** Returns the store ID from this server's most recent ready line, or 0 for a PD. */
     public long storeId() {
         return storeId;
     }

@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
 
-/** The lines that a child process has written to one of its streams; read as they come. */
+/** Collects the lines of one output stream of a child process on a background thread. */
 final class Output {
     private final Thread reader;
 
@@ -20,7 +20,7 @@ final class Output {
     private final List<String> lines = new ArrayList<>();
 
     Output(String name, InputStream stream) {
-        // No virtual thread: it would hold its carrier while it waits, and there are only a few.
+        // A virtual thread would pin one of the few carrier threads while it blocks on the pipe.
         reader = Thread.ofPlatform().daemon().name(name).start(() -> readAll(stream));
     }
 
@@ -36,7 +36,7 @@ final class Output {
         }
     }
 
-    /** Waits until the stream has ended: call it when the process is gone. */
+    /** Waits for the end of the stream. Call this method only after the process has exited. */
     void awaitEnd() throws InterruptedException {
         reader.join();
     }
@@ -45,8 +45,8 @@ final class Output {
         return List.copyOf(lines);
     }
 
-    synchronized Optional<String> first(Predicate<String> wanted) {
-        return lines.stream().filter(wanted).findFirst();
+    synchronized Optional<String> first(Predicate<String> predicate) {
+        return lines.stream().filter(predicate).findFirst();
     }
 
     String text() {

@@ -7,24 +7,25 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Where a PD or server runs, the same over its restarts.
+ * The launch settings of a PD or server, which stay the same across restarts.
  *
- * @param data its data folder
- * @param address under which it serves, {@code host:port}
- * @param commandPrefix put before its command, such as one that enters a network namespace; what it
- *     starts must take its place ({@code exec}), so that signals meet the right process
- * @param environment added to that of the process
+ * @param data the data directory
+ * @param address the listen address, as {@code host:port}
+ * @param commandPrefix a wrapper command, such as one that enters a network namespace; it must
+ *     {@code exec} its arguments so that signals reach the FlareDB process
+ * @param environment additional environment variables
  */
 public record Place(
         Path data, String address, List<String> commandPrefix, Map<String, String> environment) {
-    /** Options of its JVM; the last one of a kind counts. */
+    /** The environment variable for JVM options. If an option is repeated, the last one wins. */
     public static final String JAVA_OPTS = "FLAREDB_JAVA_OPTS";
 
-    /** What a process is given besides what it has, and what joins the two. */
-    private static final Map<String, String> LISTS = Map.of("LD_PRELOAD", ":", JAVA_OPTS, " ");
+    /** The variables whose values are appended rather than replaced, and their separators. */
+    private static final Map<String, String> LIST_SEPARATORS =
+            Map.of("LD_PRELOAD", ":", JAVA_OPTS, " ");
 
-    /** Several processes run at once, so none may take what Java would give to one. */
-    private static final Map<String, String> EVERYWHERE =
+    /** Limits the heap, because several JVMs share the machine. */
+    private static final Map<String, String> DEFAULT_ENVIRONMENT =
             Map.of(JAVA_OPTS, "-Xmx512m", "FLAREDB_LOG_LEVEL", "info");
 
     public Place {
@@ -32,25 +33,25 @@ public record Place(
         environment = Map.copyOf(environment);
     }
 
-    /** On this machine's loopback under a free port, with nothing special. */
+    /** Returns default settings with a free loopback port. */
     public static Place local(Path data) {
-        return new Place(data, FreePorts.address(), List.of(), EVERYWHERE);
+        return new Place(data, FreePorts.address(), List.of(), DEFAULT_ENVIRONMENT);
     }
 
-    /** Elsewhere, with nothing special but how a command gets there. */
+    /** Returns default settings with the given address and command prefix. */
     public static Place at(Path data, String address, List<String> commandPrefix) {
-        return new Place(data, address, commandPrefix, EVERYWHERE);
+        return new Place(data, address, commandPrefix, DEFAULT_ENVIRONMENT);
     }
 
     /**
-     * The same with more environment; libraries to be loaded first and options of the JVM are added
-     * to those there are.
+     * Returns a copy with additional environment variables. {@code LD_PRELOAD} and JVM options are
+     * appended to their existing values; other variables are replaced.
      */
-    public Place with(Map<String, String> more) {
+    public Place with(Map<String, String> additional) {
         Map<String, String> all = new HashMap<>(environment);
-        more.forEach((name, value) -> {
-            if (LISTS.containsKey(name)) {
-                all.merge(name, value, (old, added) -> old + LISTS.get(name) + added);
+        additional.forEach((name, value) -> {
+            if (LIST_SEPARATORS.containsKey(name)) {
+                all.merge(name, value, (old, added) -> old + LIST_SEPARATORS.get(name) + added);
             } else {
                 all.put(name, value);
             }
@@ -59,9 +60,9 @@ public record Place(
     }
 
     /**
-     * Starts {@code flaredb} here.
+     * Starts {@code flaredb} with these settings.
      *
-     * @param arguments without address and data folder
+     * @param arguments the arguments, without the address and data directory
      */
     public FlareProcess start(List<String> arguments) {
         List<String> command = new ArrayList<>(commandPrefix);

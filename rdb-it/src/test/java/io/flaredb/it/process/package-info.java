@@ -1,4 +1,7 @@
-/** Real processes under test: how they are started, watched, killed and always ended. */
+/**
+ * Starts, observes and stops the FlareDB processes under test, and ensures that none outlives the
+ * test JVM. Each class documents its own thread safety.
+ */
 @NullMarked
 package io.flaredb.it.process;
 

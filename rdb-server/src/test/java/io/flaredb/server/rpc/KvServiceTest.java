@@ -227,10 +227,10 @@ class KvServiceTest {
     @Test
     void refusesWhatBreaksALimitAndKeepsServing() {
         assertInvalid(
-                () -> put(ByteString.EMPTY, KEY), "key is empty; it must be between 1 and 4096 bytes");
+                () -> put(ByteString.EMPTY, KEY),
+                "key is empty; it must be between 1 and 4096 bytes");
         assertInvalid(
-                () -> put(bytes("k".repeat(4_097)), KEY),
-                "key is 4097 bytes; the maximum is 4096");
+                () -> put(bytes("k".repeat(4_097)), KEY), "key is 4097 bytes; the maximum is 4096");
         put(bytes("k".repeat(4_096)), KEY);
         assertInvalid(
                 () -> put(KEY, bytes("v".repeat((4 << 20) + 1))),
