@@ -3,7 +3,7 @@ package io.flaredb.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.it.process.FlareProcess;
-import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -137,7 +137,7 @@ class SourceTreeTest {
             return List.of();
         }
         // In a container the checkout may be somebody else's.
-        Finished git =
+        ProcessResult git =
                 FlareProcess.start(List.of("git", "-c", "safe.directory=*", "ls-files"), Map.of())
                         .awaitExit();
         assertThat(git.exitCode()).as(git.stderr()).isZero();

@@ -80,22 +80,23 @@ class CrashPointIT {
 
     @Test
     void acknowledgedWritesSurviveCrashesOnTheWritePath() throws Exception {
-        try (ReplicatedCluster cluster = new ReplicatedCluster(directory, 1, LogCutting.OPTION)) {
+        try (ReplicatedCluster cluster =
+                new ReplicatedCluster(directory, 1, LogCompactionTrigger.OPTION)) {
             FlareDb db = cluster.client(OPERATION_TIMEOUT);
             Load load = new Load(db, plan.nextSeed());
             try (load) {
                 load.awaitWrites(100);
-                load.hold();
+                load.pause();
                 cluster.kill(0);
                 for (CrashPoint point : plan.sample(SERVING)) {
                     crashServing(cluster, db, load, point);
-                    assertThat(load.findings().all()).as(point + " in " + cluster).isEmpty();
+                    assertThat(load.report().violations()).as(point + " in " + cluster).isEmpty();
                 }
                 cluster.start(0);
                 load.check(true);
             }
-            plan.log(load.findings().summary());
-            assertThat(load.findings().all()).as(cluster.toString()).isEmpty();
+            plan.log(load.report().summary());
+            assertThat(load.report().violations()).as(cluster.toString()).isEmpty();
         }
     }
 
@@ -110,18 +111,18 @@ class CrashPointIT {
         } catch (FlareDbException e) {
             plan.log(point + " triggered during recovery: " + e.getMessage());
         }
-        load.release();
+        load.resume();
         if (COMPACTING.contains(point)) {
-            LogCutting.writeUntilCrash(db, () -> !cluster.isAlive(0));
+            LogCompactionTrigger.writeUntilCrash(db, () -> !cluster.isAlive(0));
         }
         cluster.awaitCrash(0);
-        load.hold();
+        load.pause();
     }
 
     @Test
     void replicasConvergeAfterCrashesDuringSnapshotsAndMembershipChanges() throws Exception {
         try (ReplicatedCluster cluster =
-                new ReplicatedCluster(directory, SERVERS, LogCutting.OPTION)) {
+                new ReplicatedCluster(directory, SERVERS, LogCompactionTrigger.OPTION)) {
             FlareDb db = cluster.client(OPERATION_TIMEOUT);
             Load load = new Load(db, plan.nextSeed());
             try (load) {
@@ -132,34 +133,34 @@ class CrashPointIT {
                 crashAdding(cluster, db, member);
                 check(cluster, db, load);
             }
-            plan.log(load.findings().summary());
-            assertThat(load.findings().all()).as(cluster.toString()).isEmpty();
+            plan.log(load.report().summary());
+            assertThat(load.report().violations()).as(cluster.toString()).isEmpty();
         }
     }
 
     private static void check(ReplicatedCluster cluster, FlareDb db, Load load) throws Exception {
         load.awaitWrites(100);
-        Replicas.awaitConsistent(cluster, db, SERVERS);
-        load.hold();
+        ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
+        load.pause();
         load.check(false);
-        load.release();
-        assertThat(load.findings().all()).as(cluster.toString()).isEmpty();
+        load.resume();
+        assertThat(load.report().violations()).as(cluster.toString()).isEmpty();
     }
 
     /** Returns the server that crashed while it installed a snapshot. */
     private int crashInstalling(ReplicatedCluster cluster, FlareDb db) throws Exception {
-        int lagging = (Replicas.leader(cluster, db, Bytes.EMPTY) + 1) % SERVERS;
+        int lagging = (ReplicaInspector.leader(cluster, db, Bytes.EMPTY) + 1) % SERVERS;
         int sender = (lagging + 1) % SERVERS;
-        long region = Replicas.of(db, Bytes.EMPTY).id();
+        long region = ReplicaInspector.regionOf(db, Bytes.EMPTY).id();
         CrashPoint sending = SENDING.get(Math.floorMod(plan.nextSeed(), SENDING.size()));
         plan.log(sending.toString());
         cluster.kill(sender);
         cluster.startArmed(sender, sending, 1);
-        Replicas.awaitConsistent(
+        ReplicaInspector.awaitConsistent(
                 cluster, db, SERVERS); // the sender must catch up before it can lead
         admin(cluster).transferLeader(region, cluster.storeId(sender));
         cluster.kill(lagging);
-        LogCutting.forceCompaction(db);
+        LogCompactionTrigger.forceCompaction(db);
 
         // The receiver reaches this point only after a complete transfer, so the sender crashes
         // first.
@@ -174,13 +175,13 @@ class CrashPointIT {
             cluster.awaitCrash(lagging);
         }
         cluster.start(lagging);
-        Replicas.awaitConsistent(cluster, db, SERVERS);
+        ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
         return lagging;
     }
 
     private void crashRemoving(ReplicatedCluster cluster, FlareDb db, int leaving)
             throws Exception {
-        long region = Replicas.of(db, Bytes.EMPTY).id();
+        long region = ReplicaInspector.regionOf(db, Bytes.EMPTY).id();
         long store = cluster.storeId(leaving);
         cluster.kill(leaving);
         List<CrashPoint> points = plan.sample(REMOVING);
@@ -193,11 +194,11 @@ class CrashPointIT {
             cluster.awaitCrash(leaving);
         }
         cluster.start(leaving);
-        Replicas.awaitConsistent(cluster, db, SERVERS - 1);
+        ReplicaInspector.awaitConsistent(cluster, db, SERVERS - 1);
     }
 
     private void crashAdding(ReplicatedCluster cluster, FlareDb db, int joining) {
-        long region = Replicas.of(db, Bytes.EMPTY).id();
+        long region = ReplicaInspector.regionOf(db, Bytes.EMPTY).id();
         long store = cluster.storeId(joining);
         for (CrashPoint point : plan.sample(ADDING)) {
             plan.log(point.toString());

@@ -8,9 +8,9 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.it.process.FlareProcess;
-import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.FlareProcess.ReadyLine;
-import io.flaredb.it.process.FreePorts;
+import io.flaredb.it.process.PortAllocator;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -64,7 +64,7 @@ class DevNodesIT {
                         .ignoreExceptionsInstanceOf(OutcomeUnknownException.class)
                         .untilAsserted(() -> db.raw().put(KEY, Bytes.utf8("after")));
                 assertThat(db.raw().get(KEY)).contains(Bytes.utf8("after"));
-                dev.awaitWord("store-2 (pid ");
+                dev.awaitStderr("store-2 (pid ");
                 assertThat(dev.stderr())
                         .contains(
                                 "flaredb: store-2 (pid "
@@ -72,7 +72,7 @@ class DevNodesIT {
                                         + ") was ended by signal 9");
             }
 
-            Finished finished = dev.terminate();
+            ProcessResult finished = dev.terminate();
 
             assertThat(finished.exitCode()).as(finished.toString()).isZero();
             assertThat(processes).noneMatch(ProcessHandle::isAlive);
@@ -111,7 +111,7 @@ class DevNodesIT {
                     .until(() -> !dev.children().isEmpty());
             List<ProcessHandle> processes = dev.children();
 
-            Finished finished = dev.terminate();
+            ProcessResult finished = dev.terminate();
 
             assertThat(finished.exitCode()).as(finished.toString()).isZero();
             assertThat(finished.stdout()).isEmpty();
@@ -121,10 +121,10 @@ class DevNodesIT {
 
     @Test
     void reportsServerThatFailsToStartAndStopsAllProcesses() throws IOException {
-        String pdAddress = FreePorts.address();
+        String pdAddress = PortAllocator.address();
         try (ServerSocket other = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             String taken = "127.0.0.1:" + other.getLocalPort();
-            Finished dev =
+            ProcessResult dev =
                     FlareProcess.flaredb(
                                     "dev",
                                     "--nodes",
@@ -138,7 +138,7 @@ class DevNodesIT {
                             .awaitExit();
 
             assertThat(dev.exitCode()).as(dev.toString()).isEqualTo(1);
-            assertThat(dev.complaint())
+            assertThat(dev.errorLine())
                     .isEqualTo(
                             "flaredb: store-1: cannot listen on "
                                     + taken

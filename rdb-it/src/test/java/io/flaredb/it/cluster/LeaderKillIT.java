@@ -43,8 +43,8 @@ class LeaderKillIT {
         try (ReplicatedCluster cluster =
                 new ReplicatedCluster(directory, SERVERS, "--initial-regions=m")) {
             FlareDb db = cluster.client(OPERATION_TIMEOUT);
-            Outages leaders = new Outages("leader killed", db, PROBE);
-            Outages followers = new Outages("follower killed", db, PROBE);
+            OutageMeter leaders = new OutageMeter("leader killed", db, PROBE);
+            OutageMeter followers = new OutageMeter("follower killed", db, PROBE);
             List<FlareDb> clients =
                     Stream.generate(() -> cluster.client(OPERATION_TIMEOUT))
                             .limit(CLIENTS)
@@ -58,11 +58,11 @@ class LeaderKillIT {
                     Duration outage =
                             (killLeader ? leaders : followers).measure(() -> cluster.kill(victim));
                     load.awaitWrites(100);
-                    load.hold();
+                    load.pause();
                     load.check(false);
-                    load.release();
+                    load.resume();
                     cluster.start(victim);
-                    Replicas.awaitConsistent(cluster, db, SERVERS);
+                    ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
                     log(
                             "round %d: %s (store %d) killed, writes resumed after %d ms; %s"
                                     .formatted(
@@ -70,22 +70,22 @@ class LeaderKillIT {
                                             killLeader ? "leader" : "follower",
                                             cluster.storeId(victim),
                                             outage.toMillis(),
-                                            load.findings().summary()));
-                    assertThat(load.findings().all()).as(cluster.toString()).isEmpty();
+                                            load.report().summary()));
+                    assertThat(load.report().violations()).as(cluster.toString()).isEmpty();
                 }
-                load.hold();
+                load.pause();
                 load.check(false);
-                load.release();
+                load.resume();
             }
-            log(load.findings().summary());
+            log(load.report().summary());
             log(leaders.summary() + "; " + followers.summary() + "; seed=" + SEED);
-            assertThat(load.findings().all()).as(cluster.toString()).isEmpty();
-            Replicas.awaitConsistent(cluster, db, SERVERS);
+            assertThat(load.report().violations()).as(cluster.toString()).isEmpty();
+            ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
         }
     }
 
     private int victim(ReplicatedCluster cluster, FlareDb db, boolean leader) {
-        int leaderIndex = Replicas.leader(cluster, db, PROBE);
+        int leaderIndex = ReplicaInspector.leader(cluster, db, PROBE);
         return leader ? leaderIndex : (leaderIndex + 1 + random.nextInt(SERVERS - 1)) % SERVERS;
     }
 

@@ -8,7 +8,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.RegionInfo;
 import io.flaredb.it.load.Load;
 import io.flaredb.it.process.FlareProcess;
-import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -31,19 +31,19 @@ class MembershipIT {
             try (load) {
                 load.awaitWrites(500);
                 long joining = cluster.storeId(cluster.add());
-                int leaving = Replicas.leader(cluster, db, Bytes.EMPTY);
+                int leaving = ReplicaInspector.leader(cluster, db, Bytes.EMPTY);
                 List<RegionInfo> regions = db.cluster().regions();
                 assertThat(regions).hasSize(2);
                 for (RegionInfo region : regions) {
                     db.cluster().addPeer(region.id(), joining);
                     load.awaitWrites(100);
                 }
-                Replicas.awaitConsistent(cluster, db, SERVERS + 1);
+                ReplicaInspector.awaitConsistent(cluster, db, SERVERS + 1);
                 for (RegionInfo region : regions) {
                     db.cluster().removePeer(region.id(), cluster.storeId(leaving));
                     load.awaitWrites(100);
                 }
-                Replicas.awaitConsistent(cluster, db, SERVERS);
+                ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
                 await("region heartbeats to report the new peers to the PD")
                         .atMost(FlareProcess.DEADLINE)
                         .until(() ->
@@ -54,7 +54,7 @@ class MembershipIT {
                                                         && !stores.contains(
                                                                 cluster.storeId(leaving))));
 
-                Finished stopped = cluster.stop(leaving);
+                ProcessResult stopped = cluster.stop(leaving);
                 assertThat(stopped.exitCode()).as(stopped.toString()).isZero();
                 assertThat(stopped.stderr()).doesNotContain("calls still open");
 
@@ -62,13 +62,13 @@ class MembershipIT {
                     db.cluster().transferLeader(region.id(), joining);
                 }
                 load.awaitWrites(500);
-                load.hold();
+                load.pause();
                 load.check(false);
-                assertThat(load.findings().failedOperations())
-                        .as(load.findings().firstFailures() + " in " + cluster)
+                assertThat(load.report().failedOperations())
+                        .as(load.report().firstFailures() + " in " + cluster)
                         .isZero();
-                load.release();
-                Replicas.awaitConsistent(cluster, db, SERVERS);
+                load.resume();
+                ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
                 String removedStoreId = Long.toUnsignedString(cluster.storeId(leaving));
                 await("the PD to consider the stopped store down")
                         .atMost(FlareProcess.DEADLINE)
@@ -77,7 +77,7 @@ class MembershipIT {
                                         == 0);
                 assertThat(db.cluster().stores()).hasSize(SERVERS);
             }
-            assertThat(load.findings().all()).as(cluster.toString()).isEmpty();
+            assertThat(load.report().violations()).as(cluster.toString()).isEmpty();
         }
     }
 }

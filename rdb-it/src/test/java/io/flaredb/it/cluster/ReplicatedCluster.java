@@ -4,8 +4,8 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.it.process.Cli;
 import io.flaredb.it.process.FlareProcess;
-import io.flaredb.it.process.FlareProcess.Finished;
-import io.flaredb.it.process.Place;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.NodeSpec;
 import io.flaredb.storage.CrashPoint;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -32,18 +32,18 @@ public final class ReplicatedCluster implements AutoCloseable {
     private final Path directory;
     private final List<String> arguments = new ArrayList<>(); // common to all servers
     private final String pdAddress;
-    private final Place pdSpec;
+    private final NodeSpec pdSpec;
     private FlareProcess pd;
     private final List<Server> servers = new ArrayList<>();
     private final List<FlareDb> clients = new ArrayList<>();
 
     /** A server, which may be running or stopped. */
     private static final class Server {
-        private final Place spec;
+        private final NodeSpec spec;
         private @Nullable FlareProcess process;
         private long storeId;
 
-        Server(Place spec) {
+        Server(NodeSpec spec) {
             this.spec = spec;
         }
 
@@ -65,7 +65,7 @@ public final class ReplicatedCluster implements AutoCloseable {
     public ReplicatedCluster(Path directory, int servers, String... options) {
         this(
                 directory,
-                Place.local(directory.resolve("pd")),
+                NodeSpec.local(directory.resolve("pd")),
                 localSpecs(directory, servers),
                 options);
     }
@@ -76,7 +76,8 @@ public final class ReplicatedCluster implements AutoCloseable {
      * @param directory the parent of the data directories of servers that are added later
      * @param options additional command-line options for every server
      */
-    public ReplicatedCluster(Path directory, Place pd, List<Place> servers, String... options) {
+    public ReplicatedCluster(
+            Path directory, NodeSpec pd, List<NodeSpec> servers, String... options) {
         this.directory = directory;
         this.pdSpec = pd;
         this.pdAddress = pd.address();
@@ -99,9 +100,9 @@ public final class ReplicatedCluster implements AutoCloseable {
         }
     }
 
-    private static List<Place> localSpecs(Path directory, int servers) {
+    private static List<NodeSpec> localSpecs(Path directory, int servers) {
         return IntStream.range(0, servers)
-                .mapToObj(i -> Place.local(directory.resolve("server-" + i)))
+                .mapToObj(i -> NodeSpec.local(directory.resolve("server-" + i)))
                 .toList();
     }
 
@@ -126,14 +127,14 @@ public final class ReplicatedCluster implements AutoCloseable {
     }
 
     /** Starts a server. Returns empty once it is ready, or its result if it exits first. */
-    public Optional<Finished> tryStart(int index) {
+    public Optional<ProcessResult> tryStart(int index) {
         Server server = servers.get(index);
         launch(server);
-        if (server.running().isReadyBeforeItEnds()) {
+        if (server.running().awaitReadyOrExit()) {
             awaitReady(server);
             return Optional.empty();
         }
-        return Optional.of(awaitEnd(index));
+        return Optional.of(awaitExit(index));
     }
 
     /**
@@ -143,13 +144,13 @@ public final class ReplicatedCluster implements AutoCloseable {
     void startArmed(int index, CrashPoint point, int occurrence) {
         Server server = servers.get(index);
         server.process = server.spec.with(armed(point, occurrence)).start(arguments);
-        if (server.running().isReadyBeforeItEnds()) {
+        if (server.running().awaitReadyOrExit()) {
             awaitReady(server);
         }
     }
 
     private static Map<String, String> armed(CrashPoint point, int occurrence) {
-        return Map.of(Place.JAVA_OPTS, "-D" + CrashPoint.PROPERTY + "=" + point.at(occurrence));
+        return Map.of(NodeSpec.JAVA_OPTS, "-D" + CrashPoint.PROPERTY + "=" + point.at(occurrence));
     }
 
     /**
@@ -158,7 +159,7 @@ public final class ReplicatedCluster implements AutoCloseable {
      * @throws AssertionError if it exits for another reason
      */
     void awaitCrash(int index) {
-        Finished finished = awaitEnd(index);
+        ProcessResult finished = awaitExit(index);
         if (finished.exitCode() != CrashPoint.EXIT_CODE) {
             throw new AssertionError(
                     "the server exited without reaching a crash point: " + finished);
@@ -166,8 +167,8 @@ public final class ReplicatedCluster implements AutoCloseable {
     }
 
     /** Waits for a server to exit on its own. */
-    public Finished awaitEnd(int index) {
-        Finished finished = servers.get(index).running().awaitExit();
+    public ProcessResult awaitExit(int index) {
+        ProcessResult finished = servers.get(index).running().awaitExit();
         servers.get(index).process = null;
         return finished;
     }
@@ -188,7 +189,7 @@ public final class ReplicatedCluster implements AutoCloseable {
 
     /** Starts an additional server with an empty data directory and returns its index. */
     public int add() {
-        servers.add(new Server(Place.local(directory.resolve("server-" + servers.size()))));
+        servers.add(new Server(NodeSpec.local(directory.resolve("server-" + servers.size()))));
         start(servers.size() - 1);
         return servers.size() - 1;
     }
@@ -207,8 +208,8 @@ public final class ReplicatedCluster implements AutoCloseable {
     }
 
     /** Sends SIGTERM to a server and waits for it to exit. */
-    public Finished stop(int index) {
-        Finished finished = servers.get(index).running().terminate();
+    public ProcessResult stop(int index) {
+        ProcessResult finished = servers.get(index).running().terminate();
         servers.get(index).process = null;
         return finished;
     }

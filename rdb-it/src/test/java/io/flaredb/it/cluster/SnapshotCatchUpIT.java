@@ -43,7 +43,7 @@ class SnapshotCatchUpIT {
             FlareDb db = cluster.client(Duration.ofSeconds(20));
             db.raw().put(KEY, KEY);
             db.cas().put(KEY, 0, KEY);
-            int down = (Replicas.leader(cluster, db, KEY) + 1) % SERVERS;
+            int down = (ReplicaInspector.leader(cluster, db, KEY) + 1) % SERVERS;
             cluster.kill(down);
             write(cluster, db, (int) Math.max(100, MISSED_BYTES / WRITES));
             db.raw().delete(KEY);
@@ -51,10 +51,10 @@ class SnapshotCatchUpIT {
 
             cluster.start(down);
 
-            Replicas.awaitConsistent(cluster, db, SERVERS);
+            ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
             assertInstalled(cluster, down);
 
-            int wiped = (Replicas.leader(cluster, db, KEY) + 1) % SERVERS;
+            int wiped = (ReplicaInspector.leader(cluster, db, KEY) + 1) % SERVERS;
             long oldStoreId = cluster.storeId(wiped);
             cluster.kill(wiped);
             cluster.wipe(wiped);
@@ -65,12 +65,14 @@ class SnapshotCatchUpIT {
             await("replacement of the wiped store in " + cluster)
                     .atMost(FlareProcess.DEADLINE)
                     .untilAsserted(() ->
-                            assertThat(Replicas.of(db, KEY).peerStoreIds())
+                            assertThat(ReplicaInspector.regionOf(db, KEY).peerStoreIds())
                                     .contains(cluster.storeId(wiped))
                                     .doesNotContain(oldStoreId));
-            Replicas.awaitConsistent(cluster, db, SERVERS);
+            ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
             assertInstalled(cluster, wiped);
-            db.cluster().transferLeader(Replicas.of(db, KEY).id(), cluster.storeId(wiped));
+            db.cluster()
+                    .transferLeader(
+                            ReplicaInspector.regionOf(db, KEY).id(), cluster.storeId(wiped));
             assertThat(db.raw().get(KEY)).contains(Bytes.utf8("written while two were left"));
         }
     }

@@ -22,7 +22,7 @@ import java.util.Optional;
  */
 public final class DiskErrors {
     /** The error that a failed call returns. */
-    public enum Refusal {
+    public enum ErrorCode {
         /** EIO: the device has failed. */
         IO_ERROR(5),
         /** ENOSPC: the file system is full. */
@@ -30,7 +30,7 @@ public final class DiskErrors {
 
         private final int errno;
 
-        Refusal(int errno) {
+        ErrorCode(int errno) {
             this.errno = errno;
         }
     }
@@ -52,8 +52,8 @@ public final class DiskErrors {
     }
 
     /** Describes the missing prerequisite, or returns empty if this machine can inject errors. */
-    public static Optional<String> missing() {
-        return PreloadLibrary.missing();
+    public static Optional<String> missingPrerequisite() {
+        return PreloadLibrary.missingPrerequisite();
     }
 
     /**
@@ -86,17 +86,17 @@ public final class DiskErrors {
 
     /** Makes all subsequent writes fail with EIO. */
     public void failWrites() {
-        failWrites(Refusal.IO_ERROR);
+        failWrites(ErrorCode.IO_ERROR);
     }
 
     /** Makes all subsequent writes fail with the given error. */
-    public void failWrites(Refusal error) {
+    public void failWrites(ErrorCode error) {
         set(WRITE_ERRNO_OFFSET, error.errno);
     }
 
     /** Makes all subsequent calls to fsync and fdatasync fail with EIO. */
     public void failSyncs() {
-        set(SYNC_ERRNO_OFFSET, Refusal.IO_ERROR.errno);
+        set(SYNC_ERRNO_OFFSET, ErrorCode.IO_ERROR.errno);
     }
 
     /** Stops injecting errors. */

@@ -30,8 +30,8 @@ public final class FakeClock {
     }
 
     /** Describes the missing prerequisite, or returns empty if this machine can shift clocks. */
-    public static Optional<String> missing() {
-        return PreloadLibrary.missing();
+    public static Optional<String> missingPrerequisite() {
+        return PreloadLibrary.missingPrerequisite();
     }
 
     /**

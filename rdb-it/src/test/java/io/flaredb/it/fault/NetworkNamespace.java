@@ -15,7 +15,7 @@ import java.util.List;
  */
 final class NetworkNamespace implements AutoCloseable {
     /** The environment variable in which the launcher passes the host's network namespace. */
-    static final String OUTER = "FLAREDB_OUTER_NETWORK";
+    static final String HOST_NAMESPACE_VARIABLE = "FLAREDB_OUTER_NETWORK";
 
     private final Process holder;
 
@@ -39,13 +39,13 @@ final class NetworkNamespace implements AutoCloseable {
     }
 
     /** Returns whether this JVM runs in a different network namespace than its launcher. */
-    static boolean thisProcessIsApart() {
-        String outer = System.getenv(OUTER);
-        return outer != null && !outer.equals(own());
+    static boolean isThisProcessIsolated() {
+        String outer = System.getenv(HOST_NAMESPACE_VARIABLE);
+        return outer != null && !outer.equals(current());
     }
 
     /** Returns the identifier of this JVM's network namespace. */
-    static String own() {
+    static String current() {
         try {
             return of("self").toString();
         } catch (IOException e) {

@@ -29,9 +29,9 @@ public enum PowerLoss {
     TORN;
 
     /** The number of affected files and discarded bytes. */
-    public record Damage(int files, long bytes) {
-        public Damage plus(Damage other) {
-            return new Damage(files + other.files, bytes + other.bytes);
+    public record LostData(int files, long bytes) {
+        public LostData plus(LostData other) {
+            return new LostData(files + other.files, bytes + other.bytes);
         }
     }
 
@@ -41,7 +41,7 @@ public enum PowerLoss {
      * @param random used exactly once, so that its later values do not depend on the amount of
      *     unsynced data
      */
-    public Damage strike(Path directory, SyncWatch watch, RandomGenerator random)
+    public LostData simulate(Path directory, SyncWatch watch, RandomGenerator random)
             throws IOException {
         RandomGenerator localRandom = new Random(random.nextLong());
         Map<FileIdentity, Durable> durable = watch.durable();
@@ -50,23 +50,23 @@ public enum PowerLoss {
         try (Stream<Path> tree = Files.walk(directory)) {
             files = tree.filter(Files::isRegularFile).sorted().toList();
         }
-        Damage lost = new Damage(0, 0);
+        LostData lost = new LostData(0, 0);
         for (Path file : files) {
             FileIdentity identity = FileIdentity.of(file);
             long lostBytes =
-                    strike(
+                    simulate(
                             file,
                             durable.getOrDefault(identity, Durable.NOTHING),
                             overwrites.getOrDefault(identity, List.of()),
                             localRandom);
             if (lostBytes > 0) {
-                lost = lost.plus(new Damage(1, lostBytes));
+                lost = lost.plus(new LostData(1, lostBytes));
             }
         }
         return lost;
     }
 
-    private long strike(
+    private long simulate(
             Path file, Durable durable, List<Overwrite> newestFirst, RandomGenerator random)
             throws IOException {
         try (FileChannel channel = FileChannel.open(file, StandardOpenOption.WRITE)) {

@@ -1,11 +1,11 @@
 package io.flaredb.it.fault;
 
-import static io.flaredb.it.fault.InPlaceWrites.SYNC;
+import static io.flaredb.it.fault.PositionalWriteProgram.SYNC;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.it.process.FlareProcess;
-import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -33,7 +33,7 @@ class PowerLossIT {
     void keepsSyncedWrites(PowerLoss loss) throws Exception {
         int completed = putUntilKilled(true);
 
-        loss.strike(directory.resolve("db"), watch(), new Random(1));
+        loss.simulate(directory.resolve("db"), watch(), new Random(1));
 
         assertThat(countSurvivingKeys(completed)).isEqualTo(completed);
     }
@@ -43,7 +43,7 @@ class PowerLossIT {
         int completed = putUntilKilled(false);
         assertThat(completed).isGreaterThanOrEqualTo(PUTS);
 
-        PowerLoss.CLEAN.strike(directory.resolve("db"), watch(), new Random(1));
+        PowerLoss.CLEAN.simulate(directory.resolve("db"), watch(), new Random(1));
 
         assertThat(countSurvivingKeys(completed)).isZero();
     }
@@ -76,7 +76,7 @@ class PowerLossIT {
         write("0:old", SYNC, "0:new");
         Path renamed = Files.move(file(), data().resolve("renamed"));
 
-        PowerLoss.CLEAN.strike(data(), watch(), new Random(1));
+        PowerLoss.CLEAN.simulate(data(), watch(), new Random(1));
 
         assertThat(renamed).hasContent("old");
     }
@@ -121,19 +121,20 @@ class PowerLossIT {
         return data().resolve("file");
     }
 
-    /** Executes the steps in a separate {@link InPlaceWrites} process. */
+    /** Executes the steps in a separate {@link PositionalWriteProgram} process. */
     private void write(String... steps) throws IOException {
         Files.createDirectories(data());
         List<String> command =
                 new ArrayList<>(
-                        Installation.program(InPlaceWrites.class.getName(), file().toString()));
+                        Installation.program(
+                                PositionalWriteProgram.class.getName(), file().toString()));
         command.addAll(List.of(steps));
-        Finished writer = FlareProcess.start(command, watch().environment()).awaitExit();
+        ProcessResult writer = FlareProcess.start(command, watch().environment()).awaitExit();
         assertThat(writer.exitCode()).as(writer.stderr()).isZero();
     }
 
     private String contentAfter(PowerLoss loss) throws IOException {
-        loss.strike(data(), watch(), new Random(1));
+        loss.simulate(data(), watch(), new Random(1));
         return Files.readString(file());
     }
 
@@ -142,7 +143,7 @@ class PowerLossIT {
         List<String> command =
                 Installation.program(
                         "--enable-native-access=ALL-UNNAMED",
-                        SyncedPuts.class.getName(),
+                        RocksDbPutProgram.class.getName(),
                         directory.resolve("db").toString(),
                         Boolean.toString(sync));
         try (FlareProcess writer = FlareProcess.start(command, watch().environment())) {

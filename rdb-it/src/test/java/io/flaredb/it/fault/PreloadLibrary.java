@@ -3,7 +3,7 @@ package io.flaredb.it.fault;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.it.process.FlareProcess;
-import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
 import java.nio.file.Path;
 import java.util.List;
@@ -15,7 +15,7 @@ final class PreloadLibrary {
     private PreloadLibrary() {}
 
     /** Describes the missing prerequisite, or returns empty if a C compiler is available. */
-    static Optional<String> missing() {
+    static Optional<String> missingPrerequisite() {
         return run("sh", "-c", "command -v cc").exitCode() == 0
                 ? Optional.empty()
                 : Optional.of("a C compiler (cc)");
@@ -24,7 +24,7 @@ final class PreloadLibrary {
     /** Compiles the named library into a directory and returns the path of the shared object. */
     static Path compile(String name, Path directory) {
         Path library = directory.resolve(name + ".so");
-        Finished compiler =
+        ProcessResult compiler =
                 run(
                         "cc",
                         "-O2",
@@ -42,7 +42,7 @@ final class PreloadLibrary {
         return library;
     }
 
-    private static Finished run(String... command) {
+    private static ProcessResult run(String... command) {
         return FlareProcess.start(List.of(command), Map.of()).awaitExit();
     }
 }

@@ -3,7 +3,7 @@ package io.flaredb.it.fault;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.it.process.FlareProcess;
-import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.FileStore;
@@ -36,9 +36,10 @@ public final class SmallDisk implements AutoCloseable {
     }
 
     /** Describes the missing prerequisite, or returns empty if this process can mount a tmpfs. */
-    public static Optional<String> missing() {
+    public static Optional<String> missingPrerequisite() {
         // Probe in a temporary mount namespace, so that the mount disappears afterwards.
-        Finished probe = run("unshare", "--mount", "--", "mount", "-t", "tmpfs", "tmpfs", "/mnt");
+        ProcessResult probe =
+                run("unshare", "--mount", "--", "mount", "-t", "tmpfs", "tmpfs", "/mnt");
         return probe.exitCode() == 0
                 ? Optional.empty()
                 : Optional.of("permission to mount a tmpfs: " + probe.stderr());
@@ -48,9 +49,9 @@ public final class SmallDisk implements AutoCloseable {
      * Creates the directory and mounts a tmpfs on it. Skips the test if mounting is not permitted.
      */
     public static SmallDisk mount(Path directory, int mebibytes) throws IOException {
-        missing().ifPresent(Needs::missing);
+        missingPrerequisite().ifPresent(Prerequisites::skipOrFail);
         Files.createDirectories(directory);
-        Finished mount =
+        ProcessResult mount =
                 run(
                         "mount",
                         "-t",
@@ -64,7 +65,7 @@ public final class SmallDisk implements AutoCloseable {
         return new SmallDisk(directory);
     }
 
-    public Path folder() {
+    public Path mountPoint() {
         return directory;
     }
 
@@ -102,11 +103,11 @@ public final class SmallDisk implements AutoCloseable {
      * Deletes the ballast and copies the remaining files to the sibling directory {@code
      * NAME.kept}.
      */
-    public void keepFiles() {
+    public void preserveFiles() {
         try {
             free();
             Path kept = directory.resolveSibling(directory.getFileName() + ".kept");
-            Finished copy =
+            ProcessResult copy =
                     run(
                             "cp",
                             "--archive",
@@ -143,7 +144,7 @@ public final class SmallDisk implements AutoCloseable {
         }
     }
 
-    private static Finished run(String... command) {
+    private static ProcessResult run(String... command) {
         return FlareProcess.start(List.of(command), Map.of()).awaitExit();
     }
 }

@@ -15,10 +15,10 @@ class SmallDiskTest {
     void preservedFilesSurviveUnmount() throws IOException {
         try (SmallDisk disk = SmallDisk.mount(directory.resolve("disk"), 1)) {
             Files.writeString(
-                    Files.createDirectory(disk.folder().resolve("data")).resolve("f"), "x");
+                    Files.createDirectory(disk.mountPoint().resolve("data")).resolve("f"), "x");
             disk.fill(0);
 
-            disk.keepFiles();
+            disk.preserveFiles();
         }
 
         assertThat(directory.resolve("disk")).isEmptyDirectory();

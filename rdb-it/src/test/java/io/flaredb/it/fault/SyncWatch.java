@@ -21,7 +21,7 @@ import java.util.stream.Stream;
 public record SyncWatch(Path library, Path log) {
     /** Compiles the library into a directory. Skips the test if there is no C compiler. */
     public static SyncWatch compile(Path directory) {
-        PreloadLibrary.missing().ifPresent(Needs::missing);
+        PreloadLibrary.missingPrerequisite().ifPresent(Prerequisites::skipOrFail);
         Path library = PreloadLibrary.compile("syncwatch", directory);
         return new SyncWatch(library, directory.resolve("syncwatch.log"));
     }
@@ -44,7 +44,7 @@ public record SyncWatch(Path library, Path log) {
     }
 
     /** Like {@link #environment()}, but blocks all syncs while {@code file} exists. */
-    public Map<String, String> environmentStallingBy(Path file) {
+    public Map<String, String> environmentStallingWhile(Path file) {
         Map<String, String> environment = new HashMap<>(environment());
         environment.put("FLAREDB_SYNCWATCH_STALL", file.toString());
         return environment;

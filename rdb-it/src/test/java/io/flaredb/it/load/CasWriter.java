@@ -8,32 +8,32 @@ import io.flaredb.client.RefusedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
-import io.flaredb.it.load.Findings.Kind;
+import io.flaredb.it.load.LoadReport.Kind;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
 import java.util.random.RandomGenerator;
 
 /** Creates, updates and deletes a private set of CAS keys. Every written value is unique. */
-final class CasWriter implements Writer {
+final class CasWriter implements VerifyingWriter {
     private static final int KEYS = 32;
 
-    private final KeySpace keys;
+    private final KeyPrefix keys;
     private final RandomGenerator random;
-    private final Findings findings;
-    private final Map<Bytes, CasRecord> models = new HashMap<>();
+    private final LoadReport report;
+    private final Map<Bytes, CasKeyModel> models = new HashMap<>();
     private long sequence;
 
-    CasWriter(KeySpace keys, RandomGenerator random, Findings findings) {
+    CasWriter(KeyPrefix keys, RandomGenerator random, LoadReport report) {
         this.keys = keys;
         this.random = random;
-        this.findings = findings;
+        this.report = report;
     }
 
     @Override
     public void step(FlareDb db) {
         Bytes key = keys.key("key" + random.nextInt(KEYS));
-        CasRecord model = models.computeIfAbsent(key, _ -> new CasRecord());
+        CasKeyModel model = models.computeIfAbsent(key, _ -> new CasKeyModel());
         try {
             switch (random.nextInt(8)) {
                 case 0 -> delete(db, key, model);
@@ -41,27 +41,27 @@ final class CasWriter implements Writer {
                 default -> put(db, key, model);
             }
         } catch (UnavailableException | RefusedException e) {
-            findings.refused(e); // the operation had no effect, so the model is unchanged
+            report.rejected(e); // the operation had no effect, so the model is unchanged
         }
     }
 
-    private void put(FlareDb db, Bytes key, CasRecord model) {
+    private void put(FlareDb db, Bytes key, CasKeyModel model) {
         Bytes value = Bytes.utf8(keys.name() + " " + sequence++);
         try {
             switch (db.cas().put(key, model.knownVersion(), value)) {
                 case CasResult.Swapped(long version) -> {
                     reportIfPresent(Kind.WRONG_VERSION, key, model.swapped(version, value));
-                    findings.acknowledged();
+                    report.acknowledged();
                 }
                 case CasResult.Conflict conflict -> onConflict(conflict, key, model);
             }
         } catch (OutcomeUnknownException e) {
             model.unknownPut(value);
-            findings.unknown(e);
+            report.unknown(e);
         }
     }
 
-    private void delete(FlareDb db, Bytes key, CasRecord model) {
+    private void delete(FlareDb db, Bytes key, CasKeyModel model) {
         try {
             switch (db.cas().delete(key, model.knownVersion())) {
                 case CasResult.Swapped swapped -> {
@@ -70,17 +70,17 @@ final class CasWriter implements Writer {
                                 Kind.WRONG_VERSION, key, Optional.of("delete returned " + swapped));
                     }
                     model.deleted();
-                    findings.acknowledged();
+                    report.acknowledged();
                 }
                 case CasResult.Conflict conflict -> onConflict(conflict, key, model);
             }
         } catch (OutcomeUnknownException e) {
             model.unknownDelete();
-            findings.unknown(e);
+            report.unknown(e);
         }
     }
 
-    private void onConflict(CasResult.Conflict conflict, Bytes key, CasRecord model) {
+    private void onConflict(CasResult.Conflict conflict, Bytes key, CasKeyModel model) {
         reportIfPresent(Kind.WRONG_VERSION, key, model.conflict(conflict.currentVersion()));
         compare(key, model, stateOf(conflict));
     }
@@ -90,12 +90,12 @@ final class CasWriter implements Writer {
                 .map(value -> new VersionedValue(conflict.currentVersion(), value));
     }
 
-    private void compare(Bytes key, CasRecord model, Optional<VersionedValue> found) {
-        reportIfPresent(Kind.LOST_WRITE, key, model.found(found));
+    private void compare(Bytes key, CasKeyModel model, Optional<VersionedValue> found) {
+        reportIfPresent(Kind.LOST_WRITE, key, model.observe(found));
     }
 
     private void reportIfPresent(Kind kind, Bytes key, Optional<String> violation) {
-        violation.ifPresent(text -> findings.report(kind, "CAS key " + key + ": " + text));
+        violation.ifPresent(text -> report.addViolation(kind, "CAS key " + key + ": " + text));
     }
 
     @Override
@@ -108,7 +108,7 @@ final class CasWriter implements Writer {
         found.keySet().removeAll(models.keySet());
         found.keySet()
                 .forEach(key ->
-                        findings.report(
+                        report.addViolation(
                                 Kind.LOST_WRITE, "found a CAS key that was never written: " + key));
     }
 }

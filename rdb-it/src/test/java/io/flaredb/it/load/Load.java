@@ -13,7 +13,7 @@ import java.util.SplittableRandom;
  * A background workload of writer threads and timestamp threads that keep running through faults.
  *
  * <p>A test can pause the writers and compare all acknowledged writes with the database. The
- * timestamp threads are never paused. Call {@link #hold}, {@link #check} and {@link #release} from
+ * timestamp threads are never paused. Call {@link #pause}, {@link #check} and {@link #resume} from
  * a single thread.
  */
 public final class Load implements AutoCloseable {
@@ -28,10 +28,10 @@ public final class Load implements AutoCloseable {
     private static final double OPERATIONS_PER_SECOND = 200;
 
     private final List<FlareDb> clients;
-    private final Findings findings = new Findings();
-    private final Gate gate = new Gate();
-    private final List<Writer> writers = new ArrayList<>();
-    private final Workers workers = new Workers(findings);
+    private final LoadReport report = new LoadReport();
+    private final PauseGate gate = new PauseGate();
+    private final List<VerifyingWriter> writers = new ArrayList<>();
+    private final WorkerGroup workers = new WorkerGroup(report);
     private final TimestampLoad timestamps;
 
     /**
@@ -52,22 +52,22 @@ public final class Load implements AutoCloseable {
         this.clients = List.copyOf(clients);
         SplittableRandom random = new SplittableRandom(seed);
         for (int i = 0; i < RAW_WRITERS; i++) {
-            start(new RawWriter(new KeySpace("raw" + i), random.split(), findings), 1);
+            start(new RawWriter(new KeyPrefix("raw" + i), random.split(), report), 1);
         }
         for (int i = 0; i < CAS_WRITERS; i++) {
-            start(new CasWriter(new KeySpace("cas" + i), random.split(), findings), 1);
+            start(new CasWriter(new KeyPrefix("cas" + i), random.split(), report), 1);
         }
-        start(new SharedCounter(findings), COUNTER_WRITERS);
+        start(new SharedCounter(report), COUNTER_WRITERS);
         timestamps =
                 new TimestampLoad(
                         List.of(clients.getFirst()),
                         TIMESTAMP_READERS,
                         OPERATIONS_PER_SECOND,
-                        findings,
+                        report,
                         random.nextLong());
     }
 
-    private void start(Writer writer, int threads) {
+    private void start(VerifyingWriter writer, int threads) {
         int first = writers.size();
         writers.add(writer);
         for (int i = 0; i < threads; i++) {
@@ -79,7 +79,7 @@ public final class Load implements AutoCloseable {
         }
     }
 
-    private void runStep(Writer writer, FlareDb db) throws InterruptedException {
+    private void runStep(VerifyingWriter writer, FlareDb db) throws InterruptedException {
         gate.enter();
         try {
             writer.step(db);
@@ -88,28 +88,28 @@ public final class Load implements AutoCloseable {
         }
     }
 
-    public Findings findings() {
-        return findings;
+    public LoadReport report() {
+        return report;
     }
 
     /** Waits until the given number of additional writes is acknowledged. */
     public void awaitWrites(long more) {
-        long target = findings.acknowledgedWrites() + more;
+        long target = report.acknowledgedWrites() + more;
         await(more + " more writes")
                 .atMost(FlareProcess.DEADLINE)
                 .pollInterval(Duration.ofMillis(1))
-                .until(() -> findings.acknowledgedWrites() >= target);
+                .until(() -> report.acknowledgedWrites() >= target);
     }
 
-    /** Pauses the writers until {@link #release} is called. In-flight operations continue. */
-    public void hold() {
+    /** Pauses the writers until {@link #resume} is called. In-flight operations continue. */
+    public void pause() {
         gate.close();
     }
 
     /**
      * Waits for in-flight operations, then compares all acknowledged writes with the database.
      *
-     * @param storeRestarted whether the store process was restarted after {@link #hold}
+     * @param storeRestarted whether the store process was restarted after {@link #pause}
      */
     public void check(boolean storeRestarted) throws InterruptedException {
         gate.awaitEmpty();
@@ -117,7 +117,7 @@ public final class Load implements AutoCloseable {
     }
 
     /** Resumes the writers. */
-    public void release() {
+    public void resume() {
         gate.open();
     }
 

@@ -6,7 +6,7 @@ import io.flaredb.client.KeyValue;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RefusedException;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.it.load.Findings.Kind;
+import io.flaredb.it.load.LoadReport.Kind;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -20,29 +20,29 @@ import org.jspecify.annotations.Nullable;
  * Performs puts, deletes and atomic batches on a private set of raw keys. Every written value is
  * unique.
  */
-final class RawWriter implements Writer {
+final class RawWriter implements VerifyingWriter {
     private static final int KEYS = 64;
     private static final int BATCH_KEYS = 3;
     private static final int SMALL_VALUE_BYTES = 200;
     private static final int LARGE_VALUE_BYTES = 20_000;
 
-    private final KeySpace keys;
+    private final KeyPrefix keys;
     private final RandomGenerator random;
-    private final Findings findings;
-    private final Map<Bytes, RawRecord> models = new HashMap<>();
-    private final RawRecord batch = new RawRecord(); // shared by all batch keys
+    private final LoadReport report;
+    private final Map<Bytes, RawKeyModel> models = new HashMap<>();
+    private final RawKeyModel batch = new RawKeyModel(); // shared by all batch keys
     private long sequence;
 
-    RawWriter(KeySpace keys, RandomGenerator random, Findings findings) {
+    RawWriter(KeyPrefix keys, RandomGenerator random, LoadReport report) {
         this.keys = keys;
         this.random = random;
-        this.findings = findings;
+        this.report = report;
     }
 
     @Override
     public void step(FlareDb db) {
         Bytes key = keys.key("key" + random.nextInt(KEYS));
-        RawRecord model = models.computeIfAbsent(key, _ -> new RawRecord());
+        RawKeyModel model = models.computeIfAbsent(key, _ -> new RawKeyModel());
         switch (random.nextInt(10)) {
             case 0 -> write(model, Optional.empty(), () -> db.raw().delete(key));
             case 1 -> {
@@ -71,30 +71,30 @@ final class RawWriter implements Writer {
         return entries;
     }
 
-    private void write(RawRecord model, Optional<Bytes> state, Runnable operation) {
+    private void write(RawKeyModel model, Optional<Bytes> state, Runnable operation) {
         try {
             operation.run();
             model.acknowledged(state);
-            findings.acknowledged();
+            report.acknowledged();
         } catch (OutcomeUnknownException e) {
             model.unknown(state);
-            findings.unknown(e);
+            report.unknown(e);
         } catch (UnavailableException | RefusedException e) {
-            findings.refused(e); // the operation had no effect, so the model is unchanged
+            report.rejected(e); // the operation had no effect, so the model is unchanged
         }
     }
 
-    private void read(FlareDb db, Bytes key, RawRecord model) {
+    private void read(FlareDb db, Bytes key, RawKeyModel model) {
         try {
             compare(key, model, db.raw().get(key));
         } catch (UnavailableException e) {
-            findings.refused(e);
+            report.rejected(e);
         }
     }
 
-    private void compare(Bytes key, RawRecord model, Optional<Bytes> found) {
+    private void compare(Bytes key, RawKeyModel model, Optional<Bytes> found) {
         if (!model.allows(found)) {
-            findings.report(
+            report.addViolation(
                     Kind.LOST_WRITE, "raw key " + key + " holds " + found + ", expected " + model);
         }
     }
@@ -110,7 +110,8 @@ final class RawWriter implements Writer {
         batchKeys.forEach(key -> compare(key, batch, Optional.ofNullable(found.get(key))));
         if (batchKeys.stream().map(key -> Optional.ofNullable(found.get(key))).distinct().count()
                 > 1) {
-            findings.report(Kind.LOST_WRITE, "batch of " + keys.name() + " was partially applied");
+            report.addViolation(
+                    Kind.LOST_WRITE, "batch of " + keys.name() + " was partially applied");
         }
         if (storeRestarted) {
             List<Bytes> any = List.copyOf(batchKeys);
@@ -120,10 +121,12 @@ final class RawWriter implements Writer {
         unexpectedKeys.removeAll(models.keySet());
         unexpectedKeys.removeAll(batchKeys);
         unexpectedKeys.forEach(key ->
-                findings.report(Kind.LOST_WRITE, "found a raw key that was never written: " + key));
+                report.addViolation(
+                        Kind.LOST_WRITE, "found a raw key that was never written: " + key));
     }
 
-    private void check(Bytes key, RawRecord model, @Nullable Bytes value, boolean storeRestarted) {
+    private void check(
+            Bytes key, RawKeyModel model, @Nullable Bytes value, boolean storeRestarted) {
         compare(key, model, Optional.ofNullable(value));
         if (storeRestarted) {
             model.acknowledged(Optional.ofNullable(value));

@@ -6,23 +6,23 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RefusedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
-import io.flaredb.it.load.Findings.Kind;
+import io.flaredb.it.load.LoadReport.Kind;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 
 /** Increments one contended CAS key with {@code update}. Several threads share one instance. */
-final class SharedCounter implements Writer {
+final class SharedCounter implements VerifyingWriter {
     private static final Bytes KEY = Bytes.utf8("shared-counter");
 
-    private final Findings findings;
+    private final LoadReport report;
     private final Set<Long> versions = ConcurrentHashMap.newKeySet();
     private final AtomicLong acknowledged = new AtomicLong();
     private final AtomicLong unknown = new AtomicLong();
 
-    SharedCounter(Findings findings) {
-        this.findings = findings;
+    SharedCounter(LoadReport report) {
+        this.report = report;
     }
 
     @Override
@@ -30,19 +30,19 @@ final class SharedCounter implements Writer {
         try {
             recordIncrement(db.cas().update(KEY, SharedCounter::plusOne).version());
             acknowledged.incrementAndGet();
-            findings.acknowledged();
+            report.acknowledged();
         } catch (OutcomeUnknownException e) {
             unknown.incrementAndGet();
-            findings.unknown(e);
+            report.unknown(e);
         } catch (UnavailableException | RefusedException e) {
-            findings.refused(e);
+            report.rejected(e);
         }
     }
 
     /** Records an acknowledged increment and reports a violation if its version is a duplicate. */
     void recordIncrement(long version) {
         if (!versions.add(version)) {
-            findings.report(
+            report.addViolation(
                     Kind.WRONG_VERSION,
                     "shared counter returned version %d twice".formatted(version));
         }
@@ -63,13 +63,13 @@ final class SharedCounter implements Writer {
         long min = acknowledged.get();
         long max = min + unknown.get();
         if (count < min || count > max) {
-            findings.report(
+            report.addViolation(
                     Kind.LOST_WRITE,
                     "shared counter is at %d, expected %d to %d".formatted(count, min, max));
         }
         long version = found.map(VersionedValue::version).orElse(0L);
         if (version < count) { // the key is never deleted, but its first version may exceed 1
-            findings.report(
+            report.addViolation(
                     Kind.WRONG_VERSION,
                     "shared counter at %d has version %d".formatted(count, version));
         }

@@ -3,7 +3,7 @@ package io.flaredb.it.load;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.TimestampRange;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.it.load.Findings.Kind;
+import io.flaredb.it.load.LoadReport.Kind;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -20,8 +20,8 @@ import java.util.random.RandomGenerator;
 public final class TimestampLoad implements AutoCloseable {
     private static final int MAX_COUNT = 100;
 
-    private final Findings findings;
-    private final Workers workers;
+    private final LoadReport report;
+    private final WorkerGroup workers;
     private final AtomicLong highest = new AtomicLong();
     private final Queue<TimestampRange> received = new ConcurrentLinkedQueue<>();
 
@@ -35,10 +35,10 @@ public final class TimestampLoad implements AutoCloseable {
             List<FlareDb> clients,
             int threadsPerClient,
             double perSecond,
-            Findings findings,
+            LoadReport report,
             long seed) {
-        this.findings = findings;
-        workers = new Workers(findings);
+        this.report = report;
+        workers = new WorkerGroup(report);
         SplittableRandom random = new SplittableRandom(seed);
         for (FlareDb client : clients) {
             for (int i = 0; i < threadsPerClient; i++) {
@@ -55,9 +55,9 @@ public final class TimestampLoad implements AutoCloseable {
             highest.accumulateAndGet(
                     range.last(), Math::max); // signed comparison is safe below 2^63
             received.add(range);
-            findings.timestamps(range.count());
+            report.timestamps(range.count());
             if (range.first() <= before) {
-                findings.report(Kind.WRONG_TIMESTAMP, range + " was issued after " + before);
+                report.addViolation(Kind.WRONG_TIMESTAMP, range + " was issued after " + before);
             }
         } catch (UnavailableException e) {
             // The PD is down or overloaded. A failed request violates no guarantee.
@@ -72,7 +72,7 @@ public final class TimestampLoad implements AutoCloseable {
         sorted.sort(Comparator.comparingLong(TimestampRange::first));
         for (int i = 1; i < sorted.size(); i++) {
             if (sorted.get(i).first() <= sorted.get(i - 1).last()) {
-                findings.report(
+                report.addViolation(
                         Kind.WRONG_TIMESTAMP, sorted.get(i - 1) + " overlaps " + sorted.get(i));
             }
         }

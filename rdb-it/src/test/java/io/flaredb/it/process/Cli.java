@@ -1,6 +1,6 @@
 package io.flaredb.it.process;
 
-import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -8,7 +8,7 @@ import java.util.Map;
 /** Runs {@code flaredb} client commands against one PD, each in a separate process. */
 public record Cli(String pdAddress) {
     /** Runs {@code flaredb} with the given arguments and waits for it to exit. */
-    public Finished run(String... arguments) {
+    public ProcessResult run(String... arguments) {
         return start(arguments).awaitExit();
     }
 

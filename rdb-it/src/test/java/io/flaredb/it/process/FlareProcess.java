@@ -49,14 +49,14 @@ public final class FlareProcess implements AutoCloseable {
 
     private final List<String> command;
     private final Process process;
-    private final Output stdout;
-    private final Output stderr;
+    private final OutputCollector stdout;
+    private final OutputCollector stderr;
 
     private FlareProcess(List<String> command, Process process) {
         this.command = command;
         this.process = process;
-        this.stdout = new Output("stdout-" + process.pid(), process.getInputStream());
-        this.stderr = new Output("stderr-" + process.pid(), process.getErrorStream());
+        this.stdout = new OutputCollector("stdout-" + process.pid(), process.getInputStream());
+        this.stderr = new OutputCollector("stderr-" + process.pid(), process.getErrorStream());
     }
 
     /** Starts a command with this process's environment plus {@code environment}. */
@@ -72,7 +72,7 @@ public final class FlareProcess implements AutoCloseable {
         builder.environment().putAll(environment);
         builder.environment()
                 .merge(
-                        Place.JAVA_OPTS,
+                        NodeSpec.JAVA_OPTS,
                         JAVA_OPTIONS,
                         (fromTest, common) -> common + " " + fromTest);
         try {
@@ -96,14 +96,14 @@ public final class FlareProcess implements AutoCloseable {
      * @throws IllegalStateException if the process exits first
      */
     public ReadyLine awaitReady() {
-        if (!isReadyBeforeItEnds()) {
+        if (!awaitReadyOrExit()) {
             throw new IllegalStateException("exited before it was ready: " + this);
         }
         return readyLine().orElseThrow();
     }
 
     /** Returns true once the process is ready, or false if it exits first. */
-    public boolean isReadyBeforeItEnds() {
+    public boolean awaitReadyOrExit() {
         await("ready line of " + this)
                 .atMost(DEADLINE)
                 .pollInterval(Duration.ofMillis(10))
@@ -116,7 +116,7 @@ public final class FlareProcess implements AutoCloseable {
      *
      * @throws IllegalStateException if the process exits without printing it
      */
-    public void awaitWord(String text) {
+    public void awaitStderr(String text) {
         await("\"" + text + "\" from " + this)
                 .atMost(DEADLINE)
                 .until(() -> stderr.text().contains(text) || !process.isAlive());
@@ -130,7 +130,7 @@ public final class FlareProcess implements AutoCloseable {
     }
 
     /** Waits for the process to exit on its own. */
-    public Finished awaitExit() {
+    public ProcessResult awaitExit() {
         try {
             if (!process.waitFor(DEADLINE.toSeconds(), TimeUnit.SECONDS)) {
                 throw new IllegalStateException("still running: " + this);
@@ -143,7 +143,7 @@ public final class FlareProcess implements AutoCloseable {
         } finally {
             close();
         }
-        return new Finished(process.exitValue(), stdout.text(), stderr.text());
+        return new ProcessResult(process.exitValue(), stdout.text(), stderr.text());
     }
 
     /** Kills the process with SIGKILL and waits for it to exit. */
@@ -153,7 +153,7 @@ public final class FlareProcess implements AutoCloseable {
     }
 
     /** Sends SIGTERM to the process and waits for it to exit. */
-    public Finished terminate() {
+    public ProcessResult terminate() {
         process.toHandle().destroy();
         return awaitExit();
     }
@@ -204,7 +204,7 @@ public final class FlareProcess implements AutoCloseable {
     }
 
     private void signal(String name, String target) {
-        Finished kill = start(List.of("kill", "-" + name, "--", target), Map.of()).awaitExit();
+        ProcessResult kill = start(List.of("kill", "-" + name, "--", target), Map.of()).awaitExit();
         if (kill.exitCode() != 0 && !exitsShortly()) {
             throw new IllegalStateException(
                     "cannot send SIG" + name + " to " + this + ": " + kill.stderr());
@@ -273,14 +273,14 @@ public final class FlareProcess implements AutoCloseable {
     }
 
     /** The exit code and output of a process that has exited. */
-    public record Finished(int exitCode, String stdout, String stderr) {
+    public record ProcessResult(int exitCode, String stdout, String stderr) {
         /**
          * Returns the final error message, which is the last line of standard error.
          *
          * @throws AssertionError if that line is not a FlareDB error or the output has a stack
          *     trace
          */
-        public String complaint() {
+        public String errorLine() {
             String last = stderr.substring(stderr.lastIndexOf('\n') + 1);
             if (!last.startsWith("flaredb: ") || stderr.contains("\tat ")) {
                 throw new AssertionError(

@@ -10,7 +10,7 @@ public final class Installation {
     /**
      * The JVM option that disables the C2 compiler, which does not benefit short-lived programs.
      */
-    public static final String QUICKLY_COMPILED = "-XX:TieredStopAtLevel=1";
+    public static final String DISABLE_C2 = "-XX:TieredStopAtLevel=1";
 
     private Installation() {}
 
@@ -53,7 +53,7 @@ public final class Installation {
                 new ArrayList<>(
                         List.of(
                                 java(),
-                                QUICKLY_COMPILED,
+                                DISABLE_C2,
                                 "-D"
                                         + FlareProcess.JAVA_OPTIONS_PROPERTY
                                         + "="

@@ -1,6 +1,6 @@
 package io.flaredb.it.process;
 
-import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Node implements AutoCloseable {
     private final String name;
-    private final Place place;
+    private final NodeSpec spec;
     private final List<String> arguments;
     private final Path log;
     private @Nullable FlareProcess process;
@@ -33,9 +33,9 @@ public final class Node implements AutoCloseable {
      * @param arguments the {@code flaredb} arguments, without the address and data directory
      * @param log the file to which the output of each process is appended when it exits
      */
-    public Node(String name, Place place, List<String> arguments, Path log) {
+    public Node(String name, NodeSpec place, List<String> arguments, Path log) {
         this.name = name;
-        this.place = place;
+        this.spec = place;
         this.arguments = List.copyOf(arguments);
         this.log = log;
     }
@@ -45,7 +45,7 @@ public final class Node implements AutoCloseable {
         if (process != null) {
             throw new IllegalStateException(name + " is already running");
         }
-        process = place.start(arguments);
+        process = spec.start(arguments);
     }
 
     /**
@@ -53,8 +53,8 @@ public final class Node implements AutoCloseable {
      *
      * @return empty if the process is ready; otherwise its result, and the node counts as stopped
      */
-    public Optional<Finished> awaitReady() {
-        if (running().isReadyBeforeItEnds()) {
+    public Optional<ProcessResult> awaitReady() {
+        if (running().awaitReadyOrExit()) {
             if (arguments.getFirst().equals("server")) {
                 storeId = Long.parseUnsignedLong(running().awaitReady().after("store"));
             }
@@ -71,19 +71,19 @@ public final class Node implements AutoCloseable {
     }
 
     /** Sends SIGTERM to the process and waits for it to exit. */
-    public Finished stop() {
+    public ProcessResult stop() {
         return recordExit(running().terminate());
     }
 
     /** If the process has exited on its own, marks the node as stopped and returns the result. */
-    public Optional<Finished> endedByItself() {
+    public Optional<ProcessResult> pollExit() {
         if (process == null || process.isAlive()) {
             return Optional.empty();
         }
         return Optional.of(recordExit(process.awaitExit()));
     }
 
-    private Finished recordExit(Finished finished) {
+    private ProcessResult recordExit(ProcessResult finished) {
         process = null;
         try {
             Files.writeString(
@@ -107,9 +107,9 @@ public final class Node implements AutoCloseable {
         if (process != null) {
             throw new IllegalStateException(name + " is still running");
         }
-        try (Stream<Path> files = Files.walk(place.data())) {
+        try (Stream<Path> files = Files.walk(spec.data())) {
             for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
-                if (!file.equals(place.data())) { // the directory itself may be a mount point
+                if (!file.equals(spec.data())) { // the directory itself may be a mount point
                     Files.delete(file);
                 }
             }
@@ -146,7 +146,7 @@ public final class Node implements AutoCloseable {
     /**
      * Returns the standard error of the current process, or an empty string if the node is stopped.
      */
-    public String told() {
+    public String stderr() {
         return process == null ? "" : process.stderr();
     }
 
@@ -162,8 +162,8 @@ public final class Node implements AutoCloseable {
         return name;
     }
 
-    public Place place() {
-        return place;
+    public NodeSpec spec() {
+        return spec;
     }
 
     /** Returns the store ID from this server's most recent ready line, or 0 for a PD. */

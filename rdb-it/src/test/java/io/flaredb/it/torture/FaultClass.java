@@ -2,8 +2,8 @@ package io.flaredb.it.torture;
 
 import io.flaredb.it.fault.DiskErrors;
 import io.flaredb.it.fault.FakeClock;
-import io.flaredb.it.fault.Network;
 import io.flaredb.it.fault.SmallDisk;
+import io.flaredb.it.fault.VirtualNetwork;
 import java.util.EnumSet;
 import java.util.Locale;
 import java.util.Optional;
@@ -58,11 +58,11 @@ enum FaultClass {
     Optional<String> missing() {
         return switch (this) {
             case KILL, PAUSE, FLIP, TRANSFER, MEMBERSHIP, SNAPSHOT, PD -> Optional.empty();
-            case PARTITION -> Network.missing();
-            case CLOCK -> FakeClock.missing();
-            case DISK_FULL -> SmallDisk.missing();
+            case PARTITION -> VirtualNetwork.missingPrerequisite();
+            case CLOCK -> FakeClock.missingPrerequisite();
+            case DISK_FULL -> SmallDisk.missingPrerequisite();
             // A C compiler, both.
-            case POWER, IO_ERROR -> DiskErrors.missing();
+            case POWER, IO_ERROR -> DiskErrors.missingPrerequisite();
         };
     }
 

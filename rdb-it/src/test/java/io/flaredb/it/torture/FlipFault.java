@@ -1,7 +1,7 @@
 package io.flaredb.it.torture;
 
-import io.flaredb.it.fault.FlippedBytes;
-import io.flaredb.it.fault.FlippedBytes.Flip;
+import io.flaredb.it.fault.FileCorruption;
+import io.flaredb.it.fault.FileCorruption.Flip;
 import java.util.List;
 import java.util.Optional;
 import java.util.random.RandomGenerator;
@@ -14,7 +14,8 @@ import java.util.random.RandomGenerator;
 final class FlipFault implements Fault {
     @Override
     public Deed begin(TortureCluster cluster, RandomGenerator random) {
-        FlippedBytes kind = FlippedBytes.values()[random.nextInt(FlippedBytes.values().length)];
+        FileCorruption kind =
+                FileCorruption.values()[random.nextInt(FileCorruption.values().length)];
         List<Machine> drawn = Victims.one(cluster, random);
         List<Machine> victims = cluster.damaged().map(List::of).orElse(drawn);
         boolean tookEffect = false;
@@ -26,7 +27,7 @@ final class FlipFault implements Fault {
                 continue;
             }
             victim.node().close();
-            Optional<Flip> flip = kind.flip(victim.node().place().data(), random);
+            Optional<Flip> flip = kind.flip(victim.node().spec().data(), random);
             tookEffect |= flip.isPresent();
             flip.ifPresent(each -> victim.damaged(each.file()));
             text.append(": ").append(flip.map(Flip::toString).orElse("nothing there"));

@@ -1,6 +1,6 @@
 package io.flaredb.it.torture;
 
-import io.flaredb.it.load.Pace;
+import io.flaredb.it.load.Pacer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -33,7 +33,7 @@ final class LoadThreads {
     }
 
     private void repeat(String name, double perSecond, Runnable step) {
-        Pace pace = new Pace(perSecond);
+        Pacer pace = new Pacer(perSecond);
         while (!ended) {
             pace.await();
             run(name, step);

@@ -3,7 +3,7 @@ package io.flaredb.it.torture;
 import io.flaredb.it.fault.DiskErrors;
 import io.flaredb.it.fault.FakeClock;
 import io.flaredb.it.fault.PowerLoss;
-import io.flaredb.it.fault.PowerLoss.Damage;
+import io.flaredb.it.fault.PowerLoss.LostData;
 import io.flaredb.it.fault.SmallDisk;
 import io.flaredb.it.fault.SyncWatch;
 import io.flaredb.it.process.Node;
@@ -62,8 +62,8 @@ final class Machine implements AutoCloseable {
     }
 
     /** Takes away what was not synced; the process must have been killed. */
-    Damage losePower(PowerLoss loss, RandomGenerator random) throws IOException {
-        return loss.strike(node.place().data(), hardware.watch().orElseThrow(), random);
+    LostData losePower(PowerLoss loss, RandomGenerator random) throws IOException {
+        return loss.simulate(node.spec().data(), hardware.watch().orElseThrow(), random);
     }
 
     FakeClock clock() {
@@ -117,7 +117,7 @@ final class Machine implements AutoCloseable {
 
     /** Copies its data to where they stay when its disk goes; it must not run. */
     void keepData() {
-        hardware.disk().ifPresent(SmallDisk::keepFiles);
+        hardware.disk().ifPresent(SmallDisk::preserveFiles);
     }
 
     @Override

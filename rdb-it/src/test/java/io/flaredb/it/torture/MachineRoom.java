@@ -2,11 +2,11 @@ package io.flaredb.it.torture;
 
 import io.flaredb.it.fault.DiskErrors;
 import io.flaredb.it.fault.FakeClock;
-import io.flaredb.it.fault.Network;
 import io.flaredb.it.fault.SmallDisk;
 import io.flaredb.it.fault.SyncWatch;
+import io.flaredb.it.fault.VirtualNetwork;
 import io.flaredb.it.process.Node;
-import io.flaredb.it.process.Place;
+import io.flaredb.it.process.NodeSpec;
 import io.flaredb.it.torture.Machine.Hardware;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -22,7 +22,7 @@ final class MachineRoom implements AutoCloseable {
     /** Small and quick to start, since several clusters share a machine. */
     private static final Map<String, String> ENVIRONMENT =
             Map.of(
-                    Place.JAVA_OPTS,
+                    NodeSpec.JAVA_OPTS,
                     "-Xmx384m -XX:+UseSerialGC -XX:TieredStopAtLevel=1",
                     "FLAREDB_LOG_LEVEL",
                     "info");
@@ -35,7 +35,7 @@ final class MachineRoom implements AutoCloseable {
     private final Path folder;
     private final Path logs;
     private final Set<FaultClass> faults;
-    private final @Nullable Network network; // null: all are on this machine's loopback
+    private final @Nullable VirtualNetwork network; // null: all are on this machine's loopback
 
     /**
      * @param folder for data
@@ -45,7 +45,8 @@ final class MachineRoom implements AutoCloseable {
         this.folder = folder;
         this.logs = options.report().resolve(Torture.LOGS);
         this.faults = options.faults();
-        this.network = faults.contains(FaultClass.PARTITION) ? Network.create(machines) : null;
+        this.network =
+                faults.contains(FaultClass.PARTITION) ? VirtualNetwork.create(machines) : null;
     }
 
     Machine pd(int number) throws IOException {
@@ -72,7 +73,7 @@ final class MachineRoom implements AutoCloseable {
             throws IOException {
         // Libraries and control files must not be on the disk that fails.
         Path tools = Files.createDirectories(folder.resolve(name + ".tools"));
-        Path data = disk.map(SmallDisk::folder).orElse(folder).resolve(name);
+        Path data = disk.map(SmallDisk::mountPoint).orElse(folder).resolve(name);
         Hardware hardware =
                 new Hardware(
                         faults.contains(FaultClass.POWER)
@@ -85,7 +86,7 @@ final class MachineRoom implements AutoCloseable {
                                 ? Optional.of(DiskErrors.create(tools, data))
                                 : Optional.empty(),
                         disk);
-        Place place = place(number, data).with(ENVIRONMENT);
+        NodeSpec place = place(number, data).with(ENVIRONMENT);
         // The one that fails comes before the one that watches what did not.
         place = with(place, hardware.diskErrors().map(DiskErrors::environment));
         place = with(place, hardware.watch().map(SyncWatch::environment));
@@ -94,17 +95,18 @@ final class MachineRoom implements AutoCloseable {
                 number, new Node(name, place, arguments, logs.resolve(name + ".log")), hardware);
     }
 
-    private Place place(int number, Path data) {
+    private NodeSpec place(int number, Path data) {
         return network == null
-                ? Place.local(data)
-                : Place.at(data, network.host(number) + ":" + PORT, network.commandPrefix(number));
+                ? NodeSpec.local(data)
+                : NodeSpec.at(
+                        data, network.host(number) + ":" + PORT, network.commandPrefix(number));
     }
 
-    private static Place with(Place place, Optional<Map<String, String>> environment) {
+    private static NodeSpec with(NodeSpec place, Optional<Map<String, String>> environment) {
         return environment.map(place::with).orElse(place);
     }
 
-    Network network() {
+    VirtualNetwork network() {
         if (network == null) {
             throw new IllegalStateException("this run has no network of its own");
         }

@@ -3,7 +3,7 @@ package io.flaredb.it.torture;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.it.process.Node;
-import io.flaredb.it.process.Place;
+import io.flaredb.it.process.NodeSpec;
 import io.flaredb.it.torture.Machine.Hardware;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -53,7 +53,7 @@ class MachineTest {
         Node node =
                 new Node(
                         "server",
-                        Place.local(folder.resolve("data")),
+                        NodeSpec.local(folder.resolve("data")),
                         List.of("server"),
                         folder.resolve("log"));
         return new Machine(

@@ -1,6 +1,6 @@
 package io.flaredb.it.torture;
 
-import io.flaredb.it.fault.Network;
+import io.flaredb.it.fault.VirtualNetwork;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -35,7 +35,7 @@ final class PartitionFault implements Fault {
 
     @Override
     public Deed begin(TortureCluster cluster, RandomGenerator random) {
-        Network network = cluster.network();
+        VirtualNetwork network = cluster.network();
         List<Integer> servers =
                 new ArrayList<>(cluster.servers().stream().map(Machine::number).toList());
         Collections.shuffle(servers, new Random(random.nextLong()));
@@ -48,12 +48,16 @@ final class PartitionFault implements Fault {
         // Whoever is down, or has nothing to tell the others, loses nothing.
         return new Deed(
                 way + " " + text,
-                Fault.comesTo(
-                        () -> servers.stream().anyMatch(server -> network.dropped(server) > 0)));
+                Fault.comesTo(() ->
+                        servers.stream().anyMatch(server -> network.droppedPackets(server) > 0)));
     }
 
     private static String cut(
-            Network network, Way way, List<Integer> servers, int pd, RandomGenerator random) {
+            VirtualNetwork network,
+            Way way,
+            List<Integer> servers,
+            int pd,
+            RandomGenerator random) {
         int first = servers.getFirst();
         Set<Integer> others = Set.copyOf(servers.subList(1, servers.size()));
         return switch (way) {
@@ -62,7 +66,7 @@ final class PartitionFault implements Fault {
                 yield name(first);
             }
             case CUT_OFF -> {
-                network.split(Set.of(first), others);
+                network.partition(Set.of(first), others);
                 yield name(first);
             }
             case SPLIT -> {
@@ -70,30 +74,30 @@ final class PartitionFault implements Fault {
                 Set<Integer> one = new TreeSet<>(servers.subList(0, middle));
                 Set<Integer> other = new TreeSet<>(servers.subList(middle, servers.size()));
                 (random.nextBoolean() ? one : other).add(pd);
-                network.split(one, other);
+                network.partition(one, other);
                 yield names(one) + " from " + names(other) + " (PD is " + pd + ")";
             }
             case ONE_WAY -> {
-                network.cut(servers.get(1), first);
+                network.block(servers.get(1), first);
                 yield name(first) + " does not hear " + name(servers.get(1));
             }
             case DEAF -> {
-                others.forEach(other -> network.cut(other, first));
-                network.cut(pd, first);
+                others.forEach(other -> network.block(other, first));
+                network.block(pd, first);
                 yield name(first);
             }
             case RING -> {
                 if (servers.size() > 3) {
                     network.ring(servers);
                 } else {
-                    network.split(Set.of(first), Set.of(servers.get(1)));
+                    network.partition(Set.of(first), Set.of(servers.get(1)));
                 }
                 yield names(servers);
             }
             case LOSS -> {
                 int percent = LOSS_PERCENT[random.nextInt(LOSS_PERCENT.length)];
                 List<Integer> hit = random.nextBoolean() ? List.of(first) : servers;
-                hit.forEach(server -> network.lose(server, percent));
+                hit.forEach(server -> network.setPacketLoss(server, percent));
                 yield percent + "% of " + names(hit);
             }
         };

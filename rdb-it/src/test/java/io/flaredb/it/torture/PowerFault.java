@@ -1,7 +1,7 @@
 package io.flaredb.it.torture;
 
 import io.flaredb.it.fault.PowerLoss;
-import io.flaredb.it.fault.PowerLoss.Damage;
+import io.flaredb.it.fault.PowerLoss.LostData;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.random.RandomGenerator;
@@ -16,7 +16,7 @@ final class PowerFault implements Fault {
         }
         victims.forEach(victim -> victim.node().kill());
         PowerLoss loss = random.nextBoolean() ? PowerLoss.CLEAN : PowerLoss.TORN;
-        Damage damage = new Damage(0, 0);
+        LostData damage = new LostData(0, 0);
         for (Machine victim : victims) {
             damage = damage.plus(victim.losePower(loss, random));
         }

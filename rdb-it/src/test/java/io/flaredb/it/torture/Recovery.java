@@ -5,8 +5,8 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.it.cluster.Replicas;
-import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.cluster.ReplicaInspector;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.torture.Problems.Kind;
 import java.time.Duration;
 import java.util.List;
@@ -113,14 +113,14 @@ final class Recovery {
             last.set(List.of(e.toString()));
             return false;
         }
-        return Replicas.areConsistent(cluster.operator(), cluster.replicas(), last);
+        return ReplicaInspector.areConsistent(cluster.operator(), cluster.replicas(), last);
     }
 
     private void start(List<Machine> machines) throws NotRecoveredException {
         List<Machine> down = machines.stream().filter(each -> !each.isStarted()).toList();
         down.forEach(machine -> machine.node().launch());
         for (Machine machine : down) {
-            Optional<Finished> ended = machine.node().awaitReady();
+            Optional<ProcessResult> ended = machine.node().awaitReady();
             if (ended.isPresent()) {
                 refused(machine, lastWords(ended.get()));
             }
@@ -144,7 +144,7 @@ final class Recovery {
 
     private void noteItsEnd(Machine machine) {
         machine.node()
-                .endedByItself()
+                .pollExit()
                 .ifPresent(finished -> {
                     String text = machine + " ended by itself: " + lastWords(finished);
                     timeLine.say(text);
@@ -155,7 +155,7 @@ final class Recovery {
     }
 
     /** The line that tells the reason, if there is one, or else the last. */
-    private static String lastWords(Finished finished) {
+    private static String lastWords(ProcessResult finished) {
         List<String> lines = finished.stderr().lines().toList();
         return "exit "
                 + finished.exitCode()

@@ -2,7 +2,7 @@ package io.flaredb.it.torture;
 
 import static org.awaitility.Awaitility.await;
 
-import io.flaredb.it.load.Pace;
+import io.flaredb.it.load.Pacer;
 import io.flaredb.it.torture.FaultPlan.Round;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -51,17 +51,17 @@ final class Scheduler {
     private record Begun(FaultClass of, Fault fault, long atNanos) {}
 
     private void round(Round round) throws Exception {
-        Pace.let(round.calm());
+        Pacer.sleep(round.calm());
         SplittableRandom random = new SplittableRandom(round.seed());
         List<Begun> begun = new ArrayList<>();
         for (FaultClass of : round.faults()) {
             if (!begun.isEmpty()) {
-                Pace.let(round.secondAfter());
+                Pacer.sleep(round.secondAfter());
             }
             begun.add(begin(of, random.split()));
         }
         if (!begun.stream().allMatch(each -> each.fault().isMomentary())) {
-            Pace.let(round.lasting());
+            Pacer.sleep(round.lasting());
         }
         if (round.faults().equals(List.of(FaultClass.PD))) {
             requireProgressWithoutPd();

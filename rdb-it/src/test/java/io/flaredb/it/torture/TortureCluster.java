@@ -5,8 +5,8 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RegionInfo;
-import io.flaredb.it.fault.Network;
-import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.fault.VirtualNetwork;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -47,7 +47,7 @@ final class TortureCluster implements AutoCloseable {
         pd = room.pd(servers);
         List<String> arguments = new ArrayList<>();
         arguments.addAll(
-                List.of("server", "--block-cache=1MiB", "--pd", pd.node().place().address()));
+                List.of("server", "--block-cache=1MiB", "--pd", pd.node().spec().address()));
         arguments.add("--write-buffer=64KiB"); // so that there are many tables, soon compacted
         arguments.add("--initial-replicas=" + replicas);
         arguments.add("--reads=" + options.reads());
@@ -74,7 +74,7 @@ final class TortureCluster implements AutoCloseable {
     private static void start(List<Machine> machines) {
         machines.forEach(machine -> machine.node().launch());
         for (Machine machine : machines) {
-            Optional<Finished> ended = machine.node().awaitReady();
+            Optional<ProcessResult> ended = machine.node().awaitReady();
             if (ended.isPresent()) {
                 throw new IllegalStateException(machine + " did not start: " + ended.get());
             }
@@ -98,7 +98,7 @@ final class TortureCluster implements AutoCloseable {
     }
 
     /** What joins the machines; only there if it is to fail. */
-    Network network() {
+    VirtualNetwork network() {
         return room.network();
     }
 
@@ -126,7 +126,7 @@ final class TortureCluster implements AutoCloseable {
         return damaged().stream()
                 .anyMatch(each ->
                         String.valueOf(failure.getMessage())
-                                .contains(each.node().place().address()));
+                                .contains(each.node().spec().address()));
     }
 
     Placement placement() {
@@ -142,8 +142,7 @@ final class TortureCluster implements AutoCloseable {
     FlareDb client(Duration timeout) {
         FlareDb client =
                 FlareDb.connect(
-                        pd.node().place().address(),
-                        FlareDbOptions.defaults().withTimeout(timeout));
+                        pd.node().spec().address(), FlareDbOptions.defaults().withTimeout(timeout));
         clients.add(client);
         return client;
     }

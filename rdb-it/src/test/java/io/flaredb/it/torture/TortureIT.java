@@ -3,9 +3,9 @@ package io.flaredb.it.torture;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.flaredb.it.fault.Network;
+import io.flaredb.it.fault.VirtualNetwork;
 import io.flaredb.it.process.FlareProcess;
-import io.flaredb.it.process.FlareProcess.Finished;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -32,7 +32,7 @@ class TortureIT {
     void everyVerdictHolds() {
         List<String> command = new ArrayList<>();
         if (FaultClass.PARTITION.missing().isEmpty()) {
-            command.addAll(Network.launcher()); // what it cuts, mounts and starts is its own
+            command.addAll(VirtualNetwork.launcher()); // what it cuts, mounts and starts is its own
         }
         command.addAll(
                 List.of(
@@ -54,7 +54,7 @@ class TortureIT {
                         Path.of("target/torture").toAbsolutePath().toString()));
         try (FlareProcess torture = FlareProcess.start(command, Map.of())) {
             await("end of the torture").atMost(DEADLINE).until(() -> !torture.isAlive());
-            Finished finished = torture.awaitExit();
+            ProcessResult finished = torture.awaitExit();
             say(finished.stdout());
             assertThat(finished.exitCode()).as(finished.toString()).isZero();
             assertThat(finished.stdout()).contains("violations=0 lost=0 doubled=0");

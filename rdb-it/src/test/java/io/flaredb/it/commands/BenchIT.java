@@ -1,0 +1,249 @@
+package io.flaredb.it.commands;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.google.gson.JsonElement;
+import com.google.gson.JsonObject;
+import com.google.gson.JsonParser;
+import io.flaredb.it.process.Cli;
+import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.Installation;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import javax.imageio.ImageIO;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** End-to-end smoke tests of {@code flaredb bench}. They make no assertions about performance. */
+class BenchIT {
+    private static final List<String> WORKLOADS =
+            List.of("put", "get", "get-stale", "cas", "cas-contended", "scan", "mixed", "tso");
+
+    @SuppressWarnings("NullAway.Init")
+    private static FlareProcess dev;
+
+    @TempDir Path directory;
+
+    @BeforeAll
+    static void start(@TempDir Path data) {
+        dev =
+                FlareProcess.flaredb(
+                        "dev",
+                        "--data-dir",
+                        data.resolve("data").toString(),
+                        "--pd-addr",
+                        "127.0.0.1:0",
+                        "--addr",
+                        "127.0.0.1:0");
+    }
+
+    @AfterAll
+    static void stop() {
+        dev.close();
+    }
+
+    @Test
+    void runsEachWorkloadAndReportsIt() throws Exception {
+        Path json = directory.resolve("bench.json");
+        Path plot = directory.resolve("bench.png");
+        ProcessResult bench =
+                cli().run(
+                                "bench",
+                                "run",
+                                "--workload=" + String.join(",", WORKLOADS),
+                                "--in-flight=8",
+                                "--clients=3",
+                                "--seconds=1",
+                                "--warm-up=100ms",
+                                "--warm-up-limit=200ms",
+                                "--keys=1000",
+                                "--json=" + json,
+                                "--plot=" + plot);
+
+        assertThat(bench.exitCode()).as(bench.toString()).isZero();
+        List<String> lines = bench.stdout().lines().toList();
+        assertThat(lines).hasSize(1 + WORKLOADS.size());
+        assertThat(lines.getFirst()).startsWith("WORKLOAD").contains("P99.9 MS");
+        for (int i = 0; i < WORKLOADS.size(); i++) {
+            assertThat(lines.get(i + 1)).startsWith(WORKLOADS.get(i) + " ");
+        }
+        JsonObject report = JsonParser.parseString(Files.readString(json)).getAsJsonObject();
+        assertThat(report.get("clients").getAsInt()).isEqualTo(3);
+        assertThat(report.getAsJsonArray("results")).hasSize(WORKLOADS.size());
+        for (JsonElement each : report.getAsJsonArray("results")) {
+            JsonObject result = each.getAsJsonObject();
+            assertThat(result.get("operations").getAsLong()).as("%s", result).isPositive();
+            assertThat(result.get("failures").getAsLong()).as("%s", result).isZero();
+            assertThat(result.getAsJsonArray("windows")).isNotEmpty();
+        }
+        assertThat(ImageIO.read(plot.toFile())).isNotNull();
+    }
+
+    @Test
+    void plotsWithoutDisplayEvenIfJsonReportCannotBeWritten() throws Exception {
+        Path unwritable = Files.createDirectories(directory.resolve("gone")).resolve("bench.json");
+        Path plot = directory.resolve("bench.png");
+        try (FlareProcess bench =
+                FlareProcess.start(
+                        Installation.flaredb(
+                                "bench",
+                                "run",
+                                "--pd=" + dev.awaitReady().after("pd"),
+                                "--workload=put",
+                                "--in-flight=2",
+                                "--seconds=3",
+                                "--warm-up=1ms",
+                                "--warm-up-limit=1ms",
+                                "--keys=10",
+                                "--json=" + unwritable,
+                                "--plot=" + plot,
+                                "--progress"),
+                        Map.of("DISPLAY", "127.0.0.1:1"))) {
+            bench.awaitStderr("put: preparing");
+            Files.delete(unwritable.getParent());
+            ProcessResult finished = bench.awaitExit();
+
+            assertThat(finished.exitCode()).as(finished.toString()).isEqualTo(1);
+            assertThat(finished.stdout()).startsWith("WORKLOAD").contains("\nput ");
+            assertThat(finished.errorLine()).contains("cannot write " + unwritable);
+            assertThat(ImageIO.read(plot.toFile())).isNotNull();
+        }
+    }
+
+    @Test
+    void runsAtAFixedRateAndRepeats() {
+        ProcessResult bench =
+                cli().run(
+                                "bench",
+                                "run",
+                                "--workload=put",
+                                "--in-flight=4",
+                                "--rate=50",
+                                "--runs=2",
+                                "--seconds=1",
+                                "--warm-up=100ms",
+                                "--warm-up-limit=100ms",
+                                "--keys=100",
+                                "--progress");
+
+        assertThat(bench.exitCode()).as(bench.toString()).isZero();
+        assertThat(bench.stdout()).contains("LEAST").contains("MOST").contains("NOT SENT");
+        assertThat(bench.stderr()).contains("put: preparing");
+    }
+
+    @Test
+    void measuresBaselinesAndComparesTheCluster() {
+        ProcessResult baselines =
+                cli().run(
+                                "bench",
+                                "ceilings",
+                                "--in-flight=8",
+                                "--seconds=1",
+                                "--warm-up=100ms",
+                                "--warm-up-limit=100ms",
+                                "--dir=" + directory,
+                                "--cluster");
+
+        assertThat(baselines.exitCode()).as(baselines.toString()).isZero();
+        assertThat(baselines.stdout())
+                .contains("RocksDB, one sync")
+                .contains("gRPC unary echo")
+                .contains("cas ")
+                .contains("tso ")
+                .contains("%)");
+    }
+
+    @Test
+    void deletesTemporaryFilesOnSigterm() throws Exception {
+        try (FlareProcess baselines =
+                FlareProcess.flaredb("bench", "ceilings", "--in-flight=8", "--dir=" + directory)) {
+            await().atMost(FlareProcess.DEADLINE).until(() -> containsAnyFile(directory));
+            baselines.terminate();
+        }
+        assertThat(directory).isEmptyDirectory();
+    }
+
+    private static boolean containsAnyFile(Path directory) throws IOException {
+        try (Stream<Path> tree = Files.walk(directory)) {
+            return tree.anyMatch(Files::isRegularFile);
+        }
+    }
+
+    @Test
+    void reportsFailedOperationsAndExitsWithCodeOne() {
+        try (FlareProcess bench =
+                cli().start(
+                                "bench",
+                                "run",
+                                "--workload=cas-contended", // needs no preloaded keys
+                                "--in-flight=2",
+                                "--runs=2",
+                                "--seconds=1",
+                                "--warm-up=1ms",
+                                "--warm-up-limit=1ms",
+                                "--keys=10",
+                                "--timeout=4s",
+                                "--progress")) {
+            bench.awaitStderr("cas-contended: preparing");
+            dev.pause();
+            ProcessResult finished;
+            try {
+                finished = bench.awaitExit();
+            } finally {
+                dev.resume();
+            }
+
+            assertThat(finished.exitCode()).as(finished.toString()).isEqualTo(1);
+            assertThat(finished.stdout()).startsWith("WORKLOAD").contains("cas-contended");
+            assertThat(finished.stderr())
+                    .contains("cas-contended, 2 in flight: ", " failed, the first with");
+            assertThat(finished.errorLine()).startsWith("flaredb: of 2 loads, ");
+        }
+    }
+
+    @Test
+    void reportsPartialResultsOnSigterm() throws Exception {
+        Path json = directory.resolve("bench.json");
+        try (FlareProcess bench =
+                cli().start(
+                                "bench",
+                                "run",
+                                "--workload=put,get",
+                                "--in-flight=2",
+                                "--runs=100",
+                                "--seconds=1",
+                                "--warm-up=1ms",
+                                "--warm-up-limit=1ms",
+                                "--keys=10",
+                                "--json=" + json,
+                                "--progress")) {
+            bench.awaitStderr("get: preparing"); // the put workload has finished
+            ProcessResult finished = bench.terminate();
+
+            assertThat(finished.exitCode()).as(finished.toString()).isEqualTo(143);
+            assertThat(finished.stdout()).startsWith("WORKLOAD").contains("\nput ");
+            assertThat(JsonParser.parseString(Files.readString(json)).getAsJsonObject().asMap())
+                    .containsKey("results");
+        }
+    }
+
+    @Test
+    void failsFastWhenClusterIsUnreachable() {
+        ProcessResult bench = new Cli("127.0.0.1:1").run("bench", "run", "--timeout=500ms");
+
+        assertThat(bench.exitCode()).as(bench.toString()).isEqualTo(5);
+        assertThat(bench.stdout()).isEmpty();
+    }
+
+    private static Cli cli() {
+        return new Cli(dev.awaitReady().after("pd"));
+    }
+}

@@ -1,0 +1,119 @@
+package io.flaredb.it.commands;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.Installation;
+import io.flaredb.it.process.SingleNodeCluster;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.regex.Pattern;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/**
+ * Runs the shell session and the Java programs in the documentation, and checks that they print the
+ * documented output.
+ */
+class ReadmeIT {
+    private static final String README = "README.md";
+    private static final String PROMPT = "$ ";
+    private static final String DEFAULT_PD = "127.0.0.1:2379";
+    private static final Pattern BLOCK = Pattern.compile("(?ms)^```(\\w*)\\n(.*?)^```$");
+
+    /** Matches timestamps, which differ between runs. */
+    private static final Pattern LARGE_NUMBER = Pattern.compile("\\d{15,}");
+
+    private record Block(String language, String text) {}
+
+    /** A command of the shell session and its documented output. */
+    private record Step(String command, StringBuilder output) {}
+
+    @TempDir Path directory;
+
+    @Test
+    void shellSessionPrintsDocumentedOutput() throws IOException {
+        List<Step> steps = session();
+        assertThat(steps).hasSizeGreaterThan(8);
+        try (SingleNodeCluster cluster = SingleNodeCluster.started(directory)) {
+            int lastExitCode = 0;
+            for (Step step : steps) {
+                String command = step.command().replace("$?", Integer.toString(lastExitCode));
+                ProcessResult finished =
+                        FlareProcess.start(
+                                        List.of("bash", "-c", "exec 2>&1; " + command),
+                                        Map.of("FLAREDB_PD", cluster.pdAddress()))
+                                .awaitExit();
+                lastExitCode = finished.exitCode();
+                assertThat(masked(finished.stdout()))
+                        .as(step.command())
+                        .isEqualTo(masked(step.output().toString()));
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {README, "docs/recipes.md"})
+    void javaExamplePrintsDocumentedOutput(String document) throws IOException {
+        List<Block> blocks = blocks(document);
+        int program = indexOfJava(blocks);
+        String expected = blocks.get(program + 1).text();
+        try (SingleNodeCluster cluster = SingleNodeCluster.started(directory)) {
+            Path source = directory.resolve("Example.java");
+            Files.writeString(
+                    source, blocks.get(program).text().replace(DEFAULT_PD, cluster.pdAddress()));
+            ProcessResult finished =
+                    FlareProcess.start(Installation.program(source.toString()), Map.of())
+                            .awaitExit();
+            assertThat(finished.stdout())
+                    .as(finished.toString())
+                    .isEqualToIgnoringNewLines(expected);
+        }
+    }
+
+    private static List<Step> session() throws IOException {
+        List<Step> steps = new ArrayList<>();
+        for (Block block : blocks(README)) {
+            // Skip the block that starts the store, because the test starts its own.
+            if (!block.text().startsWith(PROMPT) || block.text().contains("flaredb dev")) {
+                continue;
+            }
+            for (String line : block.text().lines().toList()) {
+                if (line.startsWith(PROMPT)) {
+                    steps.add(new Step(line.substring(PROMPT.length()), new StringBuilder()));
+                } else {
+                    steps.getLast().output().append(line).append('\n');
+                }
+            }
+        }
+        return steps;
+    }
+
+    private static List<Block> blocks(String document) throws IOException {
+        String text = Files.readString(Installation.root().resolve(document));
+        return BLOCK.matcher(text)
+                .results()
+                .map(found -> new Block(found.group(1), found.group(2)))
+                .toList();
+    }
+
+    private static int indexOfJava(List<Block> blocks) {
+        for (int i = 0; i < blocks.size(); i++) {
+            if (blocks.get(i).language().equals("java")) {
+                return i;
+            }
+        }
+        throw new AssertionError("the document contains no Java program");
+    }
+
+    private static String masked(String output) {
+        return LARGE_NUMBER.matcher(output.strip()).replaceAll("N");
+    }
+}

@@ -1,0 +1,203 @@
+package io.flaredb.it.durability;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RefusedException;
+import io.flaredb.it.fault.SmallDisk;
+import io.flaredb.it.process.FirstRegion;
+import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.SingleNodeCluster;
+import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareKvGrpc.FlareKvBlockingStub;
+import io.flaredb.proto.kv.RawPutRequest;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.kv.ResolveWriteRequest;
+import io.grpc.Grpc;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.ManagedChannel;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Tests servers and embedded stores on a disk that runs out of space. */
+class FullDiskIT {
+    private static final int DISK_MEBIBYTES = 256;
+    private static final int BYTES_LEFT = 1 << 20;
+    private static final int RESERVE_BYTES = 48 << 20; // below the 64 MiB that the store reserves
+    // Large values, because RocksDB preallocates tens of MiB of log before the disk fills up.
+    private static final int VALUE_BYTES = 256 * 1024;
+    private static final int MAX_WRITES = 1_000;
+
+    @TempDir Path directory;
+
+    /** Starts a cluster whose store uses the given disk. The PD uses a different disk. */
+    private SingleNodeCluster clusterOn(Path disk) {
+        return new SingleNodeCluster(directory.resolve("pd"), disk.resolve("server"), Map.of())
+                .start();
+    }
+
+    @Test
+    void rejectsWritesButServesReadsUntilSpaceIsFreed() throws IOException {
+        Path data = directory.resolve("disk");
+        try (SmallDisk disk = SmallDisk.mount(data, DISK_MEBIBYTES);
+                SingleNodeCluster cluster = clusterOn(data);
+                FlareDb db = FlareDb.connect(cluster.pdAddress())) {
+            disk.fill(BYTES_LEFT);
+            Map<Bytes, Bytes> acknowledged = new LinkedHashMap<>();
+
+            RefusedException rejected = writeUntilRejected(db, acknowledged);
+
+            assertThat(rejected).hasMessageContaining("disk full");
+            assertAllReadable(db, acknowledged);
+            ProcessResult cli = cluster.cli().run("raw", "put", "rejected", "v");
+            assertThat(cli.exitCode()).as(cli.toString()).isEqualTo(1);
+            assertThat(cli.errorLine()).contains("disk full");
+
+            disk.free();
+
+            awaitWrites(db);
+            assertAllReadable(db, acknowledged);
+            cluster.killServer();
+            cluster.start();
+            assertAllReadable(db, acknowledged);
+            assertThat(db.raw().get(Bytes.utf8("after"))).contains(Bytes.utf8("v"));
+            assertThat(db.raw().get(Bytes.utf8("rejected"))).isEmpty();
+        }
+    }
+
+    @Test
+    void resolvesWriteOutcomeWhileDiskIsFull() throws IOException {
+        Path data = directory.resolve("disk");
+        try (SmallDisk disk = SmallDisk.mount(data, DISK_MEBIBYTES);
+                SingleNodeCluster cluster = clusterOn(data);
+                FlareDb db = FlareDb.connect(cluster.pdAddress())) {
+            db.raw().put(Bytes.utf8("key"), Bytes.utf8("v")); // waits for a leader
+            ManagedChannel channel =
+                    Grpc.newChannelBuilder(
+                                    cluster.serverAddress(), InsecureChannelCredentials.create())
+                            .build();
+            try {
+                FlareKvBlockingStub kv = FlareKvGrpc.newBlockingStub(channel);
+                RegionContext context = FirstRegion.context(db);
+                RequestId id = RequestId.newBuilder().setClientId(7).setSequence(1).build();
+                RawPutRequest put =
+                        RawPutRequest.newBuilder()
+                                .setContext(context)
+                                .setRequestId(id)
+                                .setKey(ByteString.copyFromUtf8("k"))
+                                .build();
+                assertThat(kv.rawPut(put).hasRegionError()).isFalse();
+
+                disk.fill(RESERVE_BYTES);
+                await("the store to detect the full disk")
+                        .atMost(FlareProcess.DEADLINE)
+                        .until(() -> kv.rawPut(put).getRegionError().hasStoreNotWritable());
+
+                assertThat(
+                                kv.resolveWrite(
+                                                ResolveWriteRequest.newBuilder()
+                                                        .setContext(context)
+                                                        .setRequestId(id)
+                                                        .build())
+                                        .hasWritten())
+                        .isTrue();
+            } finally {
+                channel.shutdownNow();
+            }
+        }
+    }
+
+    @Test
+    void embeddedStoreKeepsDataAndResumesWritesWhenSpaceIsFreed() throws IOException {
+        Path data = directory.resolve("disk");
+        try (SmallDisk disk = SmallDisk.mount(data, DISK_MEBIBYTES);
+                FlareDb db = FlareDb.openEmbedded(data.resolve("embedded"))) {
+            disk.fill(96 << 20); // the store reserves part of this space
+            Map<Bytes, Bytes> acknowledged = new LinkedHashMap<>();
+
+            RefusedException rejected = writeUntilRejected(db, acknowledged);
+
+            assertThat(rejected)
+                    .hasMessageStartingWith("the embedded store refuses writes: ")
+                    .hasMessageContaining("disk");
+            assertThat(acknowledged).isNotEmpty();
+            assertAllReadable(db, acknowledged);
+
+            disk.free();
+
+            awaitWrites(db);
+            assertAllReadable(db, acknowledged);
+        }
+    }
+
+    @Test
+    void reportsFullDiskAtStartup() throws IOException {
+        Path data = directory.resolve("disk");
+        try (SmallDisk disk = SmallDisk.mount(data, 1)) {
+            disk.fill(0);
+            ProcessResult pd =
+                    FlareProcess.flaredb(
+                                    "pd",
+                                    "--data-dir",
+                                    data.resolve("pd").toString(),
+                                    "--addr",
+                                    "127.0.0.1:0")
+                            .awaitExit();
+
+            assertThat(pd.exitCode()).as(pd.toString()).isEqualTo(1);
+            assertThat(pd.errorLine()).contains(data.toString());
+        }
+    }
+
+    private static RefusedException writeUntilRejected(FlareDb db, Map<Bytes, Bytes> acknowledged) {
+        for (int i = 0; i < MAX_WRITES; i++) {
+            byte[] content = new byte[VALUE_BYTES];
+            Arrays.fill(content, (byte) i);
+            Bytes key = Bytes.utf8("key" + i);
+            Bytes value = Bytes.wrap(content);
+            Optional<FlareDbException> failure = put(db, key, value);
+            if (failure.isEmpty()) {
+                acknowledged.put(key, value);
+            } else if (failure.get() instanceof RefusedException rejected) {
+                return rejected;
+            }
+        }
+        throw new AssertionError("the disk is not full after " + MAX_WRITES + " writes");
+    }
+
+    private static void awaitWrites(FlareDb db) {
+        await("writes to resume")
+                .atMost(FlareProcess.DEADLINE)
+                .until(() -> put(db, Bytes.utf8("after"), Bytes.utf8("v")).isEmpty());
+    }
+
+    /**
+     * Returns the failure, or empty on success. The write that fills the disk may have an unknown
+     * outcome.
+     */
+    private static Optional<FlareDbException> put(FlareDb db, Bytes key, Bytes value) {
+        try {
+            db.raw().put(key, value);
+            return Optional.empty();
+        } catch (OutcomeUnknownException | RefusedException e) {
+            return Optional.of(e);
+        }
+    }
+
+    private static void assertAllReadable(FlareDb db, Map<Bytes, Bytes> acknowledged) {
+        acknowledged.forEach((key, value) -> assertThat(db.raw().get(key)).contains(value));
+    }
+}
