@@ -70,7 +70,7 @@
         </configuration>
       </plugin>
       <plugin>
-        <!-- For OlderSurroundingsIT. -->
+        <!-- Downloads the older libraries that ClientCompatibilityIT runs against. -->
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
         <executions>

@@ -59,7 +59,7 @@ public final class DiskErrors {
     /**
      * Creates an error injector for one process. No errors are enabled initially.
      *
-     * @param directory where the library and its control file are created
+     * @param directory where the preload library and its control file are created
      * @param dataDirectory the directory whose files are affected; created if it does not exist
      */
     public static DiskErrors create(Path directory, Path dataDirectory) {

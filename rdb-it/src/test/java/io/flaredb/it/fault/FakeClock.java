@@ -37,7 +37,8 @@ public final class FakeClock {
     /**
      * Creates a clock with an offset of zero.
      *
-     * @param directory where the library and its control file are created; must be unique per clock
+     * @param directory where the preload library and its control file are created; must be unique
+     *     per clock
      */
     public static FakeClock create(Path directory) {
         FakeClock clock =

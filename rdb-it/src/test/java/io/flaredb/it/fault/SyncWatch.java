@@ -16,10 +16,10 @@ import java.util.stream.Stream;
  * stays durable across restarts.
  *
  * @param library the compiled library
- * @param log the file in which the library records syncs
+ * @param log the file in which the preload library records syncs
  */
 public record SyncWatch(Path library, Path log) {
-    /** Compiles the library into a directory. Skips the test if there is no C compiler. */
+    /** Compiles the preload library into a directory. Skips the test if there is no C compiler. */
     public static SyncWatch compile(Path directory) {
         PreloadLibrary.missingPrerequisite().ifPresent(Prerequisites::skipOrFail);
         Path library = PreloadLibrary.compile("syncwatch", directory);

@@ -34,9 +34,9 @@ final class WorkerGroup implements AutoCloseable {
     }
 
     private void repeat(double perSecond, Step step) {
-        Pacer pace = new Pacer(perSecond);
+        Pacer pacer = new Pacer(perSecond);
         while (!closed) {
-            pace.await();
+            pacer.await();
             try {
                 step.run();
             } catch (Throwable e) {

@@ -33,9 +33,9 @@ public final class Node implements AutoCloseable {
      * @param arguments the {@code flaredb} arguments, without the address and data directory
      * @param log the file to which the output of each process is appended when it exits
      */
-    public Node(String name, NodeSpec place, List<String> arguments, Path log) {
+    public Node(String name, NodeSpec spec, List<String> arguments, Path log) {
         this.name = name;
-        this.spec = place;
+        this.spec = spec;
         this.arguments = List.copyOf(arguments);
         this.log = log;
     }
