@@ -20,6 +20,7 @@
     <module>rdb-proto</module>
     <module>rdb-rpc</module>
     <module>rdb-storage</module>
+    <module>rdb-jraft</module>
     <module>rdb-raft</module>
     <module>rdb-pd</module>
     <module>rdb-server</module>
@@ -101,6 +102,11 @@
       </dependency>
       <dependency>
         <groupId>io.flaredb</groupId>
+        <artifactId>rdb-jraft</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
         <artifactId>rdb-raft</artifactId>
         <version>${project.version}</version>
       </dependency>
@@ -173,7 +179,7 @@
         <artifactId>rocksdbjni</artifactId>
         <version>11.8.1</version>
       </dependency>
-      <!-- SOFAJRaft and its dependencies; see rdb-raft. -->
+      <!-- SOFAJRaft and its dependencies; see rdb-jraft. -->
       <dependency>
         <groupId>com.alipay.sofa</groupId>
         <artifactId>jraft-core</artifactId>
@@ -318,21 +324,6 @@
     </dependencies>
   </dependencyManagement>
 
-  <repositories>
-    <repository>
-      <!-- Holds one stub POM, without which that of jraft-core does not resolve. -->
-      <id>project-local</id>
-      <url>file://${maven.multiModuleProjectDirectory}/build/repo</url>
-      <releases>
-        <updatePolicy>never</updatePolicy>
-        <checksumPolicy>fail</checksumPolicy>
-      </releases>
-      <snapshots>
-        <enabled>false</enabled>
-      </snapshots>
-    </repository>
-  </repositories>
-
   <dependencies>
     <dependency>
       <groupId>org.jspecify</groupId>
@@ -372,6 +363,29 @@
           <groupId>org.apache.maven.plugins</groupId>
           <artifactId>maven-jar-plugin</artifactId>
           <version>3.5.1</version>
+          <configuration>
+            <archive>
+              <manifestEntries>
+                <!-- Every module that builds a jar must define this property. -->
+                <Automatic-Module-Name>${flaredb.module.name}</Automatic-Module-Name>
+              </manifestEntries>
+            </archive>
+          </configuration>
+        </plugin>
+        <plugin>
+          <groupId>org.apache.maven.plugins</groupId>
+          <artifactId>maven-shade-plugin</artifactId>
+          <version>3.6.2</version>
+        </plugin>
+        <plugin>
+          <groupId>org.apache.maven.plugins</groupId>
+          <artifactId>maven-antrun-plugin</artifactId>
+          <version>3.1.0</version>
+        </plugin>
+        <plugin>
+          <groupId>org.moditect</groupId>
+          <artifactId>moditect-maven-plugin</artifactId>
+          <version>1.3.0.Final</version>
         </plugin>
         <plugin>
           <groupId>org.codehaus.mojo</groupId>

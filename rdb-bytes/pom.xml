@@ -11,6 +11,7 @@
   <description>Keys, values, key ranges and their limits.</description>
 
   <properties>
+    <flaredb.module.name>io.flaredb.bytes</flaredb.module.name>
     <!-- Part of the client library, which supports Java 17. -->
     <maven.compiler.release>17</maven.compiler.release>
   </properties>

@@ -11,6 +11,7 @@
   <description>The command flaredb.</description>
 
   <properties>
+    <flaredb.module.name>io.flaredb.cli</flaredb.module.name>
     <!-- RocksDB's native library for the machine that builds, see the profiles. None: the machine
          is not one of them, and RocksDB unpacks itself at each start. -->
     <rocksdb.native.file>none</rocksdb.native.file>

@@ -11,6 +11,7 @@
   <description>The client: routing, retries, timestamps; the API that embedded shares.</description>
 
   <properties>
+    <flaredb.module.name>io.flaredb.client</flaredb.module.name>
     <!-- Runs inside other people's programs. -->
     <maven.compiler.release>17</maven.compiler.release>
     <!-- Most do nothing but wait for a timeout to end. -->

@@ -10,6 +10,10 @@
   <artifactId>rdb-embedded</artifactId>
   <description>A FlareDB inside the caller's process: the client's API with no network.</description>
 
+  <properties>
+    <flaredb.module.name>io.flaredb.embedded</flaredb.module.name>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.flaredb</groupId>

@@ -10,6 +10,10 @@
   <artifactId>rdb-pd</artifactId>
   <description>The placement driver (PD): timestamp oracle, store registry and region routing table.</description>
 
+  <properties>
+    <flaredb.module.name>io.flaredb.pd</flaredb.module.name>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.flaredb</groupId>

@@ -11,6 +11,7 @@
   <description>The wire protocol: the .proto files, their generated stubs and the table of key-value RPCs.</description>
 
   <properties>
+    <flaredb.module.name>io.flaredb.proto</flaredb.module.name>
     <!-- Applications that use the client may run on Java 17. -->
     <maven.compiler.release>17</maven.compiler.release>
     <!-- Error Prone is disabled because all classes except KvMethod are generated. -->

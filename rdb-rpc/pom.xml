@@ -10,6 +10,10 @@
   <artifactId>rdb-rpc</artifactId>
   <description>Addresses, the gRPC server and channels, shared by the placement driver and the stores.</description>
 
+  <properties>
+    <flaredb.module.name>io.flaredb.rpc</flaredb.module.name>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>com.google.guava</groupId>

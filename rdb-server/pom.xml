@@ -10,6 +10,10 @@
   <artifactId>rdb-server</artifactId>
   <description>The store: region peers, the request handler and the gRPC services.</description>
 
+  <properties>
+    <flaredb.module.name>io.flaredb.server</flaredb.module.name>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.flaredb</groupId>

@@ -10,6 +10,10 @@
   <artifactId>rdb-storage</artifactId>
   <description>RocksDB: column families, raw and CAS operations, atomic batches.</description>
 
+  <properties>
+    <flaredb.module.name>io.flaredb.storage</flaredb.module.name>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.flaredb</groupId>

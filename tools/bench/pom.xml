@@ -11,6 +11,10 @@
   <artifactId>rdb-bench</artifactId>
   <description>Load generator, baselines, YCSB bindings and microbenchmarks for FlareDB.</description>
 
+  <properties>
+    <flaredb.module.name>io.flaredb.bench</flaredb.module.name>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.flaredb</groupId>

@@ -12,6 +12,7 @@
   <description>The RheaKV server and driver for rdb-compare. A separate module because RheaKV needs older versions of libraries that FlareDB also uses.</description>
 
   <properties>
+    <flaredb.module.name>io.flaredb.compare.rheakv</flaredb.module.name>
     <rheakv.version>1.3.14</rheakv.version>
   </properties>
 

@@ -12,6 +12,7 @@
   <description>Runs the same workloads against FlareDB and other key-value stores. A development tool that is not published.</description>
 
   <properties>
+    <flaredb.module.name>io.flaredb.compare</flaredb.module.name>
     <zookeeper.version>3.9.5</zookeeper.version>
     <lettuce.version>6.8.1.RELEASE</lettuce.version>
     <!-- Picocli sets these fields. -->

@@ -17,7 +17,7 @@ final class Logging {
     /** Held, since the log manager holds loggers weakly and would forget its level. */
     private static final Logger FLAREDB = Logger.getLogger("io.flaredb");
 
-    private static final Logger RAFT_LIBRARY = Logger.getLogger("com.alipay.sofa.jraft");
+    private static final Logger RAFT_LIBRARY = Logger.getLogger("io.flaredb.shaded.jraft");
 
     /**
      * Warns of each request that it refuses, for its size for example: a client is told as well.

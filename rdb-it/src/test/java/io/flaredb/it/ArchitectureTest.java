@@ -31,6 +31,7 @@ class ArchitectureTest {
                 new ClassFileImporter()
                         .withImportOption(new DoNotIncludeTests())
                         .withImportOption(location -> !location.contains("/rdb-it/"))
+                        .withImportOption(location -> !location.contains("io/flaredb/shaded/"))
                         .importPackages("io.flaredb");
     }
 
@@ -79,6 +80,7 @@ class ArchitectureTest {
                         .flatMap(type -> type.getDirectDependenciesFromSelf().stream())
                         .map(dependency -> dependency.getTargetClass().getBaseComponentType())
                         .filter(type -> type.getPackageName().startsWith(ROOT))
+                        .filter(type -> !isIn("shaded", type))
                         .map(type -> type.getPackageName().split("\\.")[2])
                         .collect(Collectors.toSet());
 
@@ -109,12 +111,12 @@ class ArchitectureTest {
                 .resideOutsideOfPackage("io.flaredb.raft..")
                 .should()
                 .dependOnClassesThat()
-                .resideInAPackage("com.alipay.sofa..")
+                .resideInAPackage("io.flaredb.shaded..")
                 .check(product);
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"io.grpc..", "com.google.protobuf..", "com.alipay.sofa.."})
+    @ValueSource(strings = {"io.grpc..", "com.google.protobuf..", "io.flaredb.shaded.."})
     void storageKnowsNoNetworkAndNoReplication(String foreign) {
         noClasses()
                 .that()

@@ -4,7 +4,7 @@ package io.flaredb.raft;
 public final class ClosedException extends RaftFailure {
     private static final long serialVersionUID = 1L;
 
-    ClosedException(String message) {
+    public ClosedException(String message) {
         super(message, null);
     }
 }

@@ -7,7 +7,7 @@ package io.flaredb.raft;
 public final class GroupBusyException extends RaftFailure {
     private static final long serialVersionUID = 1L;
 
-    GroupBusyException(String message) {
+    public GroupBusyException(String message) {
         super(message, null);
     }
 }

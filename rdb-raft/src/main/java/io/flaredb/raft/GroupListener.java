@@ -10,5 +10,5 @@ public interface GroupListener {
     void stateChanged(GroupState state);
 
     /** A change of members is committed; not called for the steps on the way there. */
-    default void membersChanged(Members members) {}
+    default void membersChanged(RaftConfiguration members) {}
 }

@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
  * @param leader whom it takes for the leader; null: nobody at the moment
  * @param term of that leader, or of the last one
  */
-public record GroupState(Role role, @Nullable Peer leader, long term) {
+public record GroupState(Role role, @Nullable RaftPeer leader, long term) {
     /** A replica's part in its group. */
     public enum Role {
         /** Follows a leader, looks for one, or only listens. */

@@ -7,7 +7,7 @@ package io.flaredb.raft;
 public final class NotCaughtUpException extends RaftFailure {
     private static final long serialVersionUID = 1L;
 
-    NotCaughtUpException(String message) {
+    public NotCaughtUpException(String message) {
         super(message, null);
     }
 }

@@ -7,15 +7,15 @@ import org.jspecify.annotations.Nullable;
 public final class NotLeaderException extends RaftFailure {
     private static final long serialVersionUID = 1L;
 
-    private final transient @Nullable Peer leader;
+    private final transient @Nullable RaftPeer leader;
 
-    NotLeaderException(@Nullable Peer leader) {
+    public NotLeaderException(@Nullable RaftPeer leader) {
         super(leader == null ? "no leader is known" : "the leader is " + leader, null);
         this.leader = leader;
     }
 
     /** Who leads, as far as is known here. */
-    public Optional<Peer> leader() {
+    public Optional<RaftPeer> leader() {
         return Optional.ofNullable(leader);
     }
 }

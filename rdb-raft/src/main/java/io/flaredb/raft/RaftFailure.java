@@ -7,7 +7,7 @@ public abstract sealed class RaftFailure extends RuntimeException
         permits NotLeaderException,
                 GroupBusyException,
                 NotCaughtUpException,
-                OutcomeUnknownException,
+                RaftOutcomeUnknownException,
                 ClosedException {
     private static final long serialVersionUID = 1L;
 

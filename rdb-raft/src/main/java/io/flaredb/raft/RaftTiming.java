@@ -11,7 +11,7 @@ import java.time.Duration;
  *     s
  */
 public record RaftTiming(Duration electionTimeout, Duration electionSpread) {
-    static final Duration LONGEST = Duration.ofSeconds(60);
+    public static final Duration LONGEST = Duration.ofSeconds(60);
 
     public RaftTiming {
         check("raft.election-timeout", electionTimeout, Duration.ofMillis(100));

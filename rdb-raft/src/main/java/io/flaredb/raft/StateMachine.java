@@ -37,7 +37,7 @@ public interface StateMachine<R> {
      * The members there were when this replica last heard of a change: whom it asks for its records
      * if their installation was cut short, besides those that its log knows.
      */
-    default List<Peer> lastMembers() {
+    default List<RaftPeer> lastMembers() {
         return List.of();
     }
 

@@ -1,15 +1,17 @@
 /**
- * Replication: one Raft group per region, with the log in the store's own engine. What others see
- * is {@link io.flaredb.raft.RaftHost}, which runs a store's groups, {@link
- * io.flaredb.raft.RaftGroup}, and {@link io.flaredb.raft.StateMachine}, which they write. The
- * library that does the work (SOFAJRaft) stays inside.
+ * Raft replication with one group per region. This package holds the value types, options,
+ * exceptions and callback interfaces that the subpackages and their callers share.
  *
- * <p>Threads: the queues of a group (proposals, log, state machine, reads) are run by threads that
- * all groups share, see {@link io.flaredb.raft.queue}; "the apply thread" is whichever runs the
- * state machine's.
+ * <p>Start at {@link io.flaredb.raft.group.RaftHost}, which runs the groups of one store. A caller
+ * implements {@link io.flaredb.raft.StateMachine} and proposes entries through {@link
+ * io.flaredb.raft.group.RaftGroup}. The consensus algorithm is SOFAJRaft's; other modules do not
+ * use its types.
  *
- * <p>Not tried yet: TLS between stores, and regions of more than a few hundred megabytes. While
- * flushing does not keep up, applying waits without limit.
+ * <p>Threads: all groups share the threads of {@link io.flaredb.raft.scheduler}. "The apply thread"
+ * is the thread that is currently running a group's state machine queue.
+ *
+ * <p>TLS between stores and regions larger than a few hundred megabytes are untested. During a
+ * RocksDB write stall, applying entries waits without a time limit.
  */
 @NullMarked
 package io.flaredb.raft;

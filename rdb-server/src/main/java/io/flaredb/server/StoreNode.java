@@ -10,7 +10,7 @@ import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RegisterStoreResponse;
-import io.flaredb.raft.RaftGroup.Consistency;
+import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.log.Applied;
@@ -299,7 +299,7 @@ public final class StoreNode implements AutoCloseable {
      * @return completed once the effect is durable on a majority. Fails with a {@link
      *     RegionException} or {@link NotWritableException} if the command surely has no effect,
      *     with {@code IllegalArgumentException} if it can never have one, and with {@link
-     *     io.flaredb.raft.OutcomeUnknownException} or anything else if its fate is unknown
+     *     io.flaredb.raft.RaftOutcomeUnknownException} or anything else if its fate is unknown
      */
     public CompletableFuture<Outcome> propose(RegionPeer region, Command command) {
         return write(region, command, null, AT_ONCE)

@@ -1,8 +1,8 @@
 package io.flaredb.server;
 
-import io.flaredb.raft.RaftHost;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftTiming;
+import io.flaredb.raft.group.RaftHost;
 import io.flaredb.server.heartbeat.HeartbeatScheduler;
 import io.flaredb.server.heartbeat.HeartbeatTask;
 import io.flaredb.server.placement.GrpcStoreAdminClient;

@@ -2,7 +2,7 @@ package io.flaredb.raft.transport;
 
 import io.flaredb.proto.raft.Frame;
 import io.flaredb.proto.raft.Frames;
-import io.flaredb.raft.queue.QueueThreads;
+import io.flaredb.raft.scheduler.RaftScheduler;
 import io.grpc.stub.StreamObserver;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -14,8 +14,8 @@ import java.util.concurrent.atomic.AtomicInteger;
  * own: whoever finds nobody sending does it, for the others too; in a turn of many groups, with
  * what all of them have to say.
  *
- * <p>Thread-safe. The queue has no bound here; who asks is held to {@link CallStream}'s, and each
- * answer was asked for.
+ * <p>Thread-safe. The queue has no bound here; who asks is held to {@link RaftMessageStream}'s, and
+ * each answer was asked for.
  */
 final class FrameSender {
     /** Frames above this go in the next message, so that none comes near gRPC's limit. */
@@ -39,7 +39,7 @@ final class FrameSender {
         if (handedOver.getAndIncrement() != 0) {
             return; // whoever is sending takes it along
         }
-        if (!QueueThreads.putOff(this::sendAll)) {
+        if (!RaftScheduler.putOff(this::sendAll)) {
             sendAll();
         }
     }
@@ -53,7 +53,7 @@ final class FrameSender {
                 return;
             }
         }
-        QueueThreads.runElsewhere(this::sendAll);
+        RaftScheduler.runElsewhere(this::sendAll);
     }
 
     /** Nothing is sent from now on. */

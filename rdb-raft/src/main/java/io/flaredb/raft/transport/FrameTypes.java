@@ -1,21 +1,21 @@
 package io.flaredb.raft.transport;
 
-import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
-import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
-import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotResponse;
-import com.alipay.sofa.jraft.rpc.RpcRequests.ReadIndexRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.ReadIndexResponse;
-import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
-import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowResponse;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.flaredb.proto.raft.FrameType;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesResponse;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.ErrorResponse;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.InstallSnapshotRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.InstallSnapshotResponse;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.ReadIndexRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.ReadIndexResponse;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteResponse;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowResponse;
 
 /** The library's messages as frames. What is not here is neither sent nor understood. */
 final class FrameTypes {

@@ -1,20 +1,20 @@
 package io.flaredb.raft.transport;
 
-import com.alipay.sofa.jraft.ReplicatorGroup;
-import com.alipay.sofa.jraft.error.RaftError;
-import com.alipay.sofa.jraft.error.RemotingException;
-import com.alipay.sofa.jraft.option.RpcOptions;
-import com.alipay.sofa.jraft.rpc.InvokeCallback;
-import com.alipay.sofa.jraft.rpc.InvokeContext;
-import com.alipay.sofa.jraft.rpc.RpcClient;
-import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
-import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotResponse;
-import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
-import com.alipay.sofa.jraft.util.Endpoint;
 import com.google.protobuf.Message;
 import io.flaredb.proto.raft.FrameType;
+import io.flaredb.shaded.jraft.ReplicatorGroup;
+import io.flaredb.shaded.jraft.error.RaftError;
+import io.flaredb.shaded.jraft.error.RemotingException;
+import io.flaredb.shaded.jraft.option.RpcOptions;
+import io.flaredb.shaded.jraft.rpc.InvokeCallback;
+import io.flaredb.shaded.jraft.rpc.InvokeContext;
+import io.flaredb.shaded.jraft.rpc.RpcClient;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.ErrorResponse;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.InstallSnapshotRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.InstallSnapshotResponse;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteRequest;
+import io.flaredb.shaded.jraft.util.Endpoint;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -85,12 +85,12 @@ final class GroupClient implements RpcClient {
         if (started == null) {
             throw new RemotingException("the group has not started");
         }
-        Link store = started.links().to(storeOf(endpoint));
+        StoreConnection store = started.links().to(storeOf(endpoint));
         if (request instanceof InstallSnapshotRequest install) {
             install(store, install, callback, timeoutMillis, started.installing());
         } else if (request instanceof AppendEntriesRequest entries
                 && !FrameTypes.isHeartbeat(entries)) {
-            if (Dismissal.isPremature(entries)) {
+            if (RemovalNotice.isPremature(entries)) {
                 throw new RemotingException("who is removed is told when that is committed");
             }
             store.call(
@@ -107,7 +107,8 @@ final class GroupClient implements RpcClient {
         }
     }
 
-    private static FrameType typeOf(Object request, Elections elections) throws RemotingException {
+    private static FrameType typeOf(Object request, LeaseVoteGuard elections)
+            throws RemotingException {
         if (request instanceof RequestVoteRequest vote) {
             if (!vote.getPreVote()
                     && elections.followsHandOver(vote.getGroupId(), vote.getTerm())) {
@@ -144,7 +145,7 @@ final class GroupClient implements RpcClient {
 
     /** The answer comes when the follower has all records. */
     private static void install(
-            Link store,
+            StoreConnection store,
             InstallSnapshotRequest request,
             InvokeCallback callback,
             long timeoutMillis,

@@ -1,10 +1,10 @@
 package io.flaredb.raft.transport;
 
-import com.alipay.sofa.jraft.rpc.RaftRpcFactory;
-import com.alipay.sofa.jraft.rpc.RpcClient;
-import com.alipay.sofa.jraft.rpc.RpcServer;
-import com.alipay.sofa.jraft.util.Endpoint;
-import com.alipay.sofa.jraft.util.SPI;
+import io.flaredb.shaded.jraft.rpc.RaftRpcFactory;
+import io.flaredb.shaded.jraft.rpc.RpcClient;
+import io.flaredb.shaded.jraft.rpc.RpcServer;
+import io.flaredb.shaded.jraft.util.Endpoint;
+import io.flaredb.shaded.jraft.util.SPI;
 import org.jspecify.annotations.Nullable;
 
 /** Takes the place of the library's own transport; found by it as a service, before its own. */

@@ -1,20 +1,5 @@
 package io.flaredb.raft.transport;
 
-import com.alipay.sofa.jraft.error.RaftError;
-import com.alipay.sofa.jraft.rpc.Connection;
-import com.alipay.sofa.jraft.rpc.RpcContext;
-import com.alipay.sofa.jraft.rpc.RpcProcessor;
-import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
-import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.ReadIndexRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
-import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
-import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowRequest;
-import com.alipay.sofa.jraft.rpc.impl.core.InstallSnapshotRequestProcessor;
-import com.alipay.sofa.jraft.rpc.impl.core.ReadIndexRequestProcessor;
-import com.alipay.sofa.jraft.rpc.impl.core.RequestVoteRequestProcessor;
-import com.alipay.sofa.jraft.rpc.impl.core.TimeoutNowRequestProcessor;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.flaredb.proto.raft.FetchRegionRequest;
@@ -22,9 +7,24 @@ import io.flaredb.proto.raft.FetchRegionResponse;
 import io.flaredb.proto.raft.Frame;
 import io.flaredb.proto.raft.Frames;
 import io.flaredb.proto.raft.RaftGrpc;
-import io.flaredb.raft.queue.Lane;
-import io.flaredb.raft.queue.QueueThreads;
-import io.flaredb.raft.queue.Turns;
+import io.flaredb.raft.scheduler.BatchingExecutor;
+import io.flaredb.raft.scheduler.LimitedExecutor;
+import io.flaredb.raft.scheduler.RaftScheduler;
+import io.flaredb.shaded.jraft.error.RaftError;
+import io.flaredb.shaded.jraft.rpc.Connection;
+import io.flaredb.shaded.jraft.rpc.RpcContext;
+import io.flaredb.shaded.jraft.rpc.RpcProcessor;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.ErrorResponse;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.InstallSnapshotRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.ReadIndexRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteResponse;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowRequest;
+import io.flaredb.shaded.jraft.rpc.impl.core.InstallSnapshotRequestProcessor;
+import io.flaredb.shaded.jraft.rpc.impl.core.ReadIndexRequestProcessor;
+import io.flaredb.shaded.jraft.rpc.impl.core.RequestVoteRequestProcessor;
+import io.flaredb.shaded.jraft.rpc.impl.core.TimeoutNowRequestProcessor;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
@@ -65,31 +65,31 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     private static final int MAX_INSTALLING = 64;
     private static final long IDLE_SECONDS = 30;
 
-    private final RegionSender sender;
-    private final Elections elections;
+    private final SnapshotSource sender;
+    private final LeaseVoteGuard elections;
     private final ThreadPoolExecutor voting = votingThreads();
 
     /** A replica that installs a snapshot holds its thread until it has everything. */
     private final ThreadPoolExecutor installing;
 
-    private final EntriesProcessor entries = new EntriesProcessor(QueueThreads::run);
+    private final AppendEntriesHandler entries = new AppendEntriesHandler(RaftScheduler::run);
     private final RpcProcessor<InstallSnapshotRequest> install;
     private final RequestVoteRequestProcessor vote = new RequestVoteRequestProcessor(voting);
     private final TimeoutNowRequestProcessor timeoutNow = new TimeoutNowRequestProcessor(voting);
     private final ReadIndexRequestProcessor readIndex =
-            new ReadIndexRequestProcessor(QueueThreads::run);
+            new ReadIndexRequestProcessor(RaftScheduler::run);
     private final Map<String, Lanes> groups = new ConcurrentHashMap<>(); // by name
     private volatile boolean closed;
     private volatile boolean dropping; // since a frame was taken last
 
     /** In which a group's own requests wait for each other, and nobody else's. */
-    private record Lanes(Lane entries, Lane signsOfLife) {}
+    private record Lanes(LimitedExecutor entries, LimitedExecutor signsOfLife) {}
 
     /**
      * @param sender answers who wants the records of a region
      * @param elections the store's
      */
-    public RaftService(RegionSender sender, Elections elections) {
+    public RaftService(SnapshotSource sender, LeaseVoteGuard elections) {
         this(
                 sender,
                 elections,
@@ -103,7 +103,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     }
 
     /** The same with a pool to install in, for tests of what happens when it is busy. */
-    RaftService(RegionSender sender, Elections elections, ThreadPoolExecutor installing) {
+    RaftService(SnapshotSource sender, LeaseVoteGuard elections, ThreadPoolExecutor installing) {
         this.sender = sender;
         this.elections = elections;
         this.installing = installing;
@@ -138,7 +138,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
         ((ServerCallStreamObserver<Frames>) answers)
                 .setOnCancelHandler(() -> {}); // without one, an answer to a gone stream throws
         FrameSender out = new FrameSender(answers);
-        Turns turns = new Turns();
+        BatchingExecutor turns = new BatchingExecutor();
         return new StreamObserver<>() {
             private boolean over;
 
@@ -223,7 +223,11 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
 
     private Lanes lanes(String group) {
         return groups.computeIfAbsent(
-                group, name -> new Lanes(new Lane(1), new Lane(SIGNS_OF_LIFE_AT_ONCE)));
+                group,
+                name ->
+                        new Lanes(
+                                new LimitedExecutor(1),
+                                new LimitedExecutor(SIGNS_OF_LIFE_AT_ONCE)));
     }
 
     /** One too many is told so: whoever asks waits for the answer as long as a copy may take. */
@@ -286,7 +290,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     }
 
     /** Does not tell a candidate of a vote that it was given while there is a leader. */
-    private record Voting(RpcContext candidate, String group, Elections elections)
+    private record Voting(RpcContext candidate, String group, LeaseVoteGuard elections)
             implements RpcContext {
         @Override
         public void sendResponse(Object answer) {

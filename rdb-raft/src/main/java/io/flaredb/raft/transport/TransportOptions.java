@@ -1,6 +1,6 @@
 package io.flaredb.raft.transport;
 
-import com.alipay.sofa.jraft.option.NodeOptions;
+import io.flaredb.shaded.jraft.option.NodeOptions;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntSupplier;
@@ -18,8 +18,8 @@ public final class TransportOptions extends NodeOptions {
      */
     private static final Duration LONGEST_COPY = Duration.ofDays(1);
 
-    private final Links links;
-    private final Elections elections;
+    private final ConnectionPool links;
+    private final LeaseVoteGuard elections;
     private final AtomicInteger installing;
     private final IntSupplier catchUpMargin;
 
@@ -29,7 +29,10 @@ public final class TransportOptions extends NodeOptions {
      * @param catchUpMargin how many entries a new replica may be behind when it begins to vote
      */
     public TransportOptions(
-            Links links, Elections elections, AtomicInteger installing, IntSupplier catchUpMargin) {
+            ConnectionPool links,
+            LeaseVoteGuard elections,
+            AtomicInteger installing,
+            IntSupplier catchUpMargin) {
         this.links = links;
         this.elections = elections;
         this.installing = installing;
@@ -43,11 +46,11 @@ public final class TransportOptions extends NodeOptions {
         return catchUpMargin.getAsInt();
     }
 
-    Links links() {
+    ConnectionPool links() {
         return links;
     }
 
-    Elections elections() {
+    LeaseVoteGuard elections() {
         return elections;
     }
 

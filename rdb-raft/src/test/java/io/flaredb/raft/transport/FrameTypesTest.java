@@ -3,11 +3,11 @@ package io.flaredb.raft.transport;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.proto.raft.FrameType;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import org.junit.jupiter.api.Test;
 
 class FrameTypesTest {

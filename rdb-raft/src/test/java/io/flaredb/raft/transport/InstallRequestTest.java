@@ -3,16 +3,16 @@ package io.flaredb.raft.transport;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
-import com.alipay.sofa.jraft.error.RaftError;
-import com.alipay.sofa.jraft.error.RemotingException;
-import com.alipay.sofa.jraft.option.NodeOptions;
-import com.alipay.sofa.jraft.rpc.InvokeCallback;
-import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
-import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
 import io.flaredb.proto.raft.FrameType;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
+import io.flaredb.shaded.jraft.error.RaftError;
+import io.flaredb.shaded.jraft.error.RemotingException;
+import io.flaredb.shaded.jraft.option.NodeOptions;
+import io.flaredb.shaded.jraft.rpc.InvokeCallback;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.ErrorResponse;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.InstallSnapshotRequest;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
@@ -44,7 +44,7 @@ class InstallRequestTest {
                                     .setLastIncludedTerm(1))
                     .build();
 
-    private static final Elections ELECTIONS = new Elections(Duration.ofSeconds(1));
+    private static final LeaseVoteGuard ELECTIONS = new LeaseVoteGuard(Duration.ofSeconds(1));
 
     private final CountDownLatch busy = new CountDownLatch(1);
     private final BlockingQueue<Runnable> waiting = new LinkedBlockingQueue<>();
@@ -77,7 +77,7 @@ class InstallRequestTest {
         RpcServer server =
                 RpcServer.start(
                         new HostAndPort("127.0.0.1", 0), List.of(service), Duration.ofMillis(100));
-        Links links = links(server.address());
+        ConnectionPool links = links(server.address());
         closing =
                 () -> {
                     server.close();
@@ -111,13 +111,13 @@ class InstallRequestTest {
         return answer;
     }
 
-    private static Links links(HostAndPort address) {
-        return new Links(store -> address, Runnable::run);
+    private static ConnectionPool links(HostAndPort address) {
+        return new ConnectionPool(store -> address, Runnable::run);
     }
 
     @Test
     void isNotGivenUpWhileARegionIsCopied() {
-        try (Links links = links(new HostAndPort("127.0.0.1", 1))) {
+        try (ConnectionPool links = links(new HostAndPort("127.0.0.1", 1))) {
             int timeoutMillis =
                     new TransportOptions(links, ELECTIONS, new AtomicInteger(), () -> 0)
                             .getRpcInstallSnapshotTimeout();

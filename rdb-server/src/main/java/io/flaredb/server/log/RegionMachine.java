@@ -4,7 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.Entry;
-import io.flaredb.raft.Peer;
+import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.storage.ApplyBatch;
 import io.flaredb.storage.Command;
@@ -38,7 +38,7 @@ public final class RegionMachine implements StateMachine<Applied> {
         Region current();
 
         /** Whom the current one names. Any thread. */
-        List<Peer> peers();
+        List<RaftPeer> peers();
 
         /** Takes a descriptor over if it follows the current one; apply thread only. */
         void follow(Region next);
@@ -181,7 +181,7 @@ public final class RegionMachine implements StateMachine<Applied> {
     }
 
     @Override
-    public List<Peer> lastMembers() {
+    public List<RaftPeer> lastMembers() {
         return description.peers();
     }
 

@@ -274,7 +274,7 @@ public final class ConfChangeCoordinator {
      * caught up answers, and stands for one that does not.
      */
     private static void checkMajorityStays(RegionPeer region, Region before, Peer gone) {
-        List<io.flaredb.raft.Peer> alive = aliveVoters(region);
+        List<io.flaredb.raft.RaftPeer> alive = aliveVoters(region);
         List<Peer> silent =
                 before.getPeersList().stream()
                         .filter(peer -> !peer.equals(gone))
@@ -296,7 +296,7 @@ public final class ConfChangeCoordinator {
         }
     }
 
-    private static List<io.flaredb.raft.Peer> aliveVoters(RegionPeer region) {
+    private static List<io.flaredb.raft.RaftPeer> aliveVoters(RegionPeer region) {
         return await(region, region.group().aliveVoters(), ALIVE_LIMIT);
     }
 

@@ -5,10 +5,10 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.GroupListener;
 import io.flaredb.raft.GroupState;
-import io.flaredb.raft.Members;
-import io.flaredb.raft.RaftGroup;
-import io.flaredb.raft.RaftHost;
-import io.flaredb.raft.queue.Turns;
+import io.flaredb.raft.RaftConfiguration;
+import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.raft.group.RaftHost;
+import io.flaredb.raft.scheduler.BatchingExecutor;
 import io.flaredb.server.log.Applied;
 import io.flaredb.server.log.Digests;
 import io.flaredb.server.log.RegionMachine;
@@ -47,7 +47,7 @@ public final class PeerRegistry {
     private final Digests digests;
     private final Map<RegionId, RegionPeer> peers = new ConcurrentHashMap<>();
 
-    private final ProposalLimiter underWay = new ProposalLimiter(new Turns());
+    private final ProposalLimiter underWay = new ProposalLimiter(new BatchingExecutor());
     private final Map<RegionId, Expected> expected = new HashMap<>(); // guarded by this
     private boolean running; // guarded by this
 
@@ -279,10 +279,10 @@ public final class PeerRegistry {
 
     private void start(RegionPeer peer) {
         Region region = peer.descriptor();
-        Members initial =
+        RaftConfiguration initial =
                 region.getEpoch().getConfVersion() == FIRST_CONF_VERSION
-                        ? new Members(peer.peers())
-                        : Members.UNKNOWN;
+                        ? new RaftConfiguration(peer.peers())
+                        : RaftConfiguration.UNKNOWN;
         RegionMachine machine =
                 new RegionMachine(engine, peer.id(), peer.range(), peer, peer.checks(), digests);
         peers.put(peer.id(), peer);
@@ -301,7 +301,7 @@ public final class PeerRegistry {
                     }
 
                     @Override
-                    public void membersChanged(Members members) {
+                    public void membersChanged(RaftConfiguration members) {
                         log.info("region {}: members {}", peer.id(), members.voters());
                         onChange.accept(peer);
                     }
@@ -351,11 +351,11 @@ public final class PeerRegistry {
         digests.close();
     }
 
-    static io.flaredb.raft.Peer raftPeer(Peer peer) {
-        return new io.flaredb.raft.Peer(peer.getStoreId(), peer.getId());
+    static io.flaredb.raft.RaftPeer raftPeer(Peer peer) {
+        return new io.flaredb.raft.RaftPeer(peer.getStoreId(), peer.getId());
     }
 
-    static Peer wirePeer(io.flaredb.raft.Peer peer) {
+    static Peer wirePeer(io.flaredb.raft.RaftPeer peer) {
         return Peer.newBuilder().setId(peer.peerId()).setStoreId(peer.storeId()).build();
     }
 

@@ -15,7 +15,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.NotLeaderException;
-import io.flaredb.raft.Peer;
+import io.flaredb.raft.RaftPeer;
 import java.time.Duration;
 import java.util.concurrent.CompletionException;
 import org.jspecify.annotations.Nullable;
@@ -38,7 +38,7 @@ public final class RegionErrors {
      *
      * @param leader as far as is known here; null: unknown
      */
-    public static RegionException notLeader(RegionPeer region, @Nullable Peer leader) {
+    public static RegionException notLeader(RegionPeer region, @Nullable RaftPeer leader) {
         NotLeader.Builder error = NotLeader.newBuilder().setRegionId(region.id().value());
         // This one may have lost the lead a moment ago and not know yet who has it.
         if (leader != null && !leader.equals(PeerRegistry.raftPeer(region.self()))) {

@@ -8,8 +8,8 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.raft.GroupState;
-import io.flaredb.raft.RaftGroup;
-import io.flaredb.raft.RaftGroup.Consistency;
+import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.server.log.Applied;
 import io.flaredb.server.log.LogEntry;
 import io.flaredb.server.log.LogEntryCodec;
@@ -146,7 +146,7 @@ public final class RegionPeer implements RegionMachine.Description {
      * Proposes an entry for the region's log; never blocks.
      *
      * @return fails with a {@link RegionException} if it surely had no effect, or with {@link
-     *     io.flaredb.raft.OutcomeUnknownException}
+     *     io.flaredb.raft.RaftOutcomeUnknownException}
      */
     public CompletableFuture<Applied> propose(LogEntry entry) {
         return accepted.add(() -> proposeToGroup(entry), () -> {}, applied -> applied);
@@ -222,7 +222,7 @@ public final class RegionPeer implements RegionMachine.Description {
     }
 
     /** The group's voters as of the last change that is known to be committed; may be none. */
-    List<io.flaredb.raft.Peer> lastMembersOfGroup() {
+    List<io.flaredb.raft.RaftPeer> lastMembersOfGroup() {
         RaftGroup<Applied> running = group;
         return running == null ? List.of() : running.members().voters();
     }
@@ -342,7 +342,7 @@ public final class RegionPeer implements RegionMachine.Description {
      * Of the descriptor, and of a newer one that others have: the former members may all be gone.
      */
     @Override
-    public List<io.flaredb.raft.Peer> peers() {
+    public List<io.flaredb.raft.RaftPeer> peers() {
         return Stream.of(descriptor, elsewhere)
                 .flatMap(region -> region.getPeersList().stream())
                 .distinct()

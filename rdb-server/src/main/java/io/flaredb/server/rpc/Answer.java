@@ -1,7 +1,7 @@
 package io.flaredb.server.rpc;
 
 import io.flaredb.proto.kv.RegionError;
-import io.flaredb.raft.OutcomeUnknownException;
+import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.server.log.NotCheckedException;
 import io.flaredb.server.placement.PdException;
@@ -85,7 +85,7 @@ record Answer<R>(StreamObserver<R> out, Function<RegionError, R> refused) {
             case NotWritableException e ->
                     send(refused.apply(RegionErrors.storeNotWritable(text(e)).error()));
             case IllegalArgumentException e -> end(Status.INVALID_ARGUMENT, e);
-            case OutcomeUnknownException e -> end(Status.UNKNOWN, e);
+            case RaftOutcomeUnknownException e -> end(Status.UNKNOWN, e);
             case ChangeRefusedException e -> end(Status.FAILED_PRECONDITION, e);
             case ChangeFailedException e -> end(Status.UNAVAILABLE, e);
             case NotCheckedException e -> end(Status.UNAVAILABLE, e);

@@ -16,7 +16,7 @@ import io.flaredb.proto.region.RemovePeerRequest;
 import io.flaredb.proto.region.RemovePeerResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import io.flaredb.proto.region.TransferLeaderResponse;
-import io.flaredb.raft.OutcomeUnknownException;
+import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.log.LogEntry;
 import io.flaredb.server.log.NotCheckedException;
@@ -110,7 +110,7 @@ public final class RegionService extends FlareRegionImplBase {
             region.propose(new LogEntry.Check(checkId)).join();
         } catch (CompletionException e) {
             if (e.getCause()
-                    instanceof OutcomeUnknownException) { // a check that is lost costs none
+                    instanceof RaftOutcomeUnknownException) { // a check that is lost costs none
                 throw new NotCheckedException("the leader was lost before the check had begun");
             }
             throw e;

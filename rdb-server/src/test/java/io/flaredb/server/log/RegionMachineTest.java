@@ -7,7 +7,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.Entry;
-import io.flaredb.raft.Peer;
+import io.flaredb.raft.RaftPeer;
 import io.flaredb.storage.Command;
 import io.flaredb.storage.Fate;
 import io.flaredb.storage.Outcome;
@@ -207,7 +207,7 @@ class RegionMachineTest {
         }
 
         @Override
-        public List<Peer> peers() {
+        public List<RaftPeer> peers() {
             return List.of();
         }
 

@@ -122,7 +122,9 @@ class RegionPeerTest {
     @Test
     void namesWhoHasBecomeAMemberWhileItWasAway() {
         peer.othersKnow(withPeers(4, 70, 73));
-        assertThat(peer.peers()).extracting(io.flaredb.raft.Peer::peerId).containsExactly(70L, 73L);
+        assertThat(peer.peers())
+                .extracting(io.flaredb.raft.RaftPeer::peerId)
+                .containsExactly(70L, 73L);
         assertThat(peer.descriptor()).isEqualTo(FROM_B_TO_D);
     }
 

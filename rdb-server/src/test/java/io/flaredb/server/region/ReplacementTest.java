@@ -8,7 +8,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.raft.GroupListener;
 import io.flaredb.raft.GroupState;
-import io.flaredb.raft.Members;
+import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.server.TestStores;
 import java.nio.file.Path;
 import java.util.List;
@@ -49,10 +49,10 @@ class ReplacementTest {
                             public void stateChanged(GroupState state) {}
 
                             @Override
-                            public void membersChanged(Members members) {
+                            public void membersChanged(RaftConfiguration members) {
                                 voters.add(
                                         members.voters().stream()
-                                                .map(io.flaredb.raft.Peer::storeId)
+                                                .map(io.flaredb.raft.RaftPeer::storeId)
                                                 .collect(Collectors.toSet()));
                             }
                         });

@@ -3,11 +3,11 @@ package io.flaredb.compare.raft;
 import io.flaredb.compare.load.LoadArguments;
 import io.flaredb.compare.load.LoadClient;
 import io.flaredb.raft.GroupState;
-import io.flaredb.raft.Members;
-import io.flaredb.raft.Peer;
-import io.flaredb.raft.RaftGroup;
-import io.flaredb.raft.RaftHost;
+import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftOptions;
+import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.poll.BusyPoll;
@@ -68,12 +68,16 @@ final class BareRaftNode {
                         List.of(host.service()),
                         STOP_GRACE);
         server.becomeReady();
-        List<Peer> peers =
+        List<RaftPeer> peers =
                 LongStream.rangeClosed(1, addresses.size())
-                        .mapToObj(store -> new Peer(store, store))
+                        .mapToObj(store -> new RaftPeer(store, store))
                         .toList();
         RaftGroup<Long> group =
-                host.start(REGION, self, new Members(peers), new NoOpStateMachine(REGION, engine));
+                host.start(
+                        REGION,
+                        self,
+                        new RaftConfiguration(peers),
+                        new NoOpStateMachine(REGION, engine));
         if (self == 1) {
             LoadArguments load =
                     LoadArguments.parse(
@@ -96,7 +100,7 @@ final class BareRaftNode {
     }
 
     /** Whenever this store is elected, for as long as the process runs. */
-    private static void giveLeadershipTo(Peer first, RaftGroup<Long> group) {
+    private static void giveLeadershipTo(RaftPeer first, RaftGroup<Long> group) {
         while (true) {
             LockSupport.parkNanos(Duration.ofMillis(200).toNanos());
             if (group.state().role() == GroupState.Role.LEADER) {

@@ -2,7 +2,7 @@ package io.flaredb.compare.raft;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.compare.load.ComparedTarget;
-import io.flaredb.raft.RaftGroup;
+import io.flaredb.raft.group.RaftGroup;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 

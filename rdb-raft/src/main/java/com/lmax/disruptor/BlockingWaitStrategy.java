@@ -1,4 +1,0 @@
-package com.lmax.disruptor;
-
-/** Means nothing here, see {@link WaitStrategy}. */
-public final class BlockingWaitStrategy implements WaitStrategy {}

@@ -1,6 +1,0 @@
-package com.lmax.disruptor;
-
-/** Makes what a queue carries. */
-public interface EventFactory<T> {
-    T newInstance();
-}

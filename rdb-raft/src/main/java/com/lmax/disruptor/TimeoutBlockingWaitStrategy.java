@@ -1,8 +1,0 @@
-package com.lmax.disruptor;
-
-import java.util.concurrent.TimeUnit;
-
-/** Means nothing here, see {@link WaitStrategy}. */
-public final class TimeoutBlockingWaitStrategy implements WaitStrategy {
-    public TimeoutBlockingWaitStrategy(long timeout, TimeUnit unit) {}
-}

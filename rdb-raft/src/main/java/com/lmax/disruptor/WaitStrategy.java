@@ -1,4 +1,0 @@
-package com.lmax.disruptor;
-
-/** How a queue's own thread would wait. Means nothing here: no queue has one. */
-public interface WaitStrategy {}

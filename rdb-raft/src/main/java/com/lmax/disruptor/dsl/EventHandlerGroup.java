@@ -1,7 +1,0 @@
-package com.lmax.disruptor.dsl;
-
-/** What {@link Disruptor#handleEventsWith} answers; the library does nothing with it. */
-@SuppressWarnings("UnusedTypeParameter") // as the library's has it
-public final class EventHandlerGroup<T> {
-    EventHandlerGroup() {}
-}

@@ -1,7 +1,0 @@
-package com.lmax.disruptor.dsl;
-
-/** Who may publish. */
-public enum ProducerType {
-    /** Any thread. */
-    MULTI
-}

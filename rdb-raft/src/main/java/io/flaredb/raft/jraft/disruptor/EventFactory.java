@@ -1,0 +1,6 @@
+package io.flaredb.raft.jraft.disruptor;
+
+/** Makes what a queue carries. */
+public interface EventFactory<T> {
+    T newInstance();
+}

@@ -1,0 +1,7 @@
+package io.flaredb.raft.jraft.disruptor;
+
+/** Who may publish. */
+public enum ProducerType {
+    /** Any thread. */
+    MULTI
+}

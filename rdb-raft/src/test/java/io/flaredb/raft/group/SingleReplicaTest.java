@@ -1,0 +1,198 @@
+package io.flaredb.raft.group;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.raft.ClosedException;
+import io.flaredb.raft.GroupState;
+import io.flaredb.raft.RaftOutcomeUnknownException;
+import io.flaredb.raft.testing.PutMachine;
+import io.flaredb.raft.testing.TestCluster;
+import io.flaredb.storage.CorruptionException;
+import io.flaredb.storage.RaftLog;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class SingleReplicaTest {
+    @TempDir Path dir;
+    private TestCluster cluster;
+
+    @BeforeEach
+    void start() {
+        cluster = new TestCluster(dir, 1_000_000);
+        cluster.startAll(TestCluster.REGION, 1);
+    }
+
+    @AfterEach
+    void stop() {
+        cluster.close();
+    }
+
+    private void restart() {
+        cluster.stop(1);
+        cluster.startAll(TestCluster.REGION, 1);
+    }
+
+    private RaftLog log() {
+        return cluster.store(1).engine.replicas().log(TestCluster.REGION);
+    }
+
+    @Test
+    void leadsItselfAndAppliesWhatIsProposed() {
+        RaftGroup<Long> group = cluster.leader();
+        long first = group.propose(PutMachine.put("a", "1")).join();
+        long second = group.propose(PutMachine.put("a", "2")).join();
+        assertThat(second).isEqualTo(first + 1);
+        assertThat(cluster.get(1, "a")).isEqualTo("2");
+        assertThat(group.state().leader()).isEqualTo(TestCluster.peer(1));
+    }
+
+    @Test
+    void readsWithAndWithoutAsking() {
+        long index = cluster.leader().propose(PutMachine.put("a", "1")).join();
+        for (RaftGroup.Consistency how : RaftGroup.Consistency.values()) {
+            assertThat(cluster.leader().readIndex(how).join()).isGreaterThanOrEqualTo(index);
+        }
+    }
+
+    @Test
+    void isCurrentAsLongAsItLeads() {
+        RaftGroup<Long> group = cluster.leader();
+        assertThat(group.isCurrent()).isTrue();
+        restart();
+        assertThat(group.isCurrent()).isFalse();
+        assertThat(cluster.leader().isCurrent()).isTrue();
+    }
+
+    @Test
+    void keepsEverythingOverARestart() {
+        cluster.putMany("k", 500, "v");
+        long term = cluster.leader().state().term();
+        restart();
+        assertThat(cluster.leader().state().term()).isGreaterThan(term);
+        cluster.put("after", "1");
+        assertThat(cluster.contents(1)).hasSize(501);
+    }
+
+    @Test
+    void cutsTheLogBehindTheSnapshotBeforeTheLast() {
+        cluster.putMany("a", 200, "v");
+        cluster.leader().snapshot().join();
+        cluster.putMany("b", 200, "v");
+        cluster.leader().snapshot().join();
+        await().atMost(TestCluster.DEADLINE).until(() -> log().firstIndex() > 200);
+        assertThat(log().firstIndex())
+                .isLessThanOrEqualTo(
+                        cluster.store(1).engine.replicas().flushedIndex(TestCluster.REGION) + 1);
+        restart();
+        cluster.put("after", "1");
+        assertThat(cluster.contents(1)).hasSize(401);
+    }
+
+    @Test
+    void givesBackAllThatIsAppliedWhenTheLogIsCutAgainAndAgain() {
+        cluster.putMany("a", 200, "v");
+        for (int i = 0; i < 3; i++) { // notes the snapshot, cuts, gives up what was cut off
+            cluster.leader().snapshot().join();
+        }
+        await().atMost(TestCluster.DEADLINE).until(() -> log().read(200) == null);
+        restart();
+        cluster.put("after", "1");
+        assertThat(cluster.contents(1)).hasSize(201);
+    }
+
+    @Test
+    void cutsTheLogThoughItIsStartedAnewMoreOftenThanCuttingIsDue() {
+        cluster.close();
+        cluster = new TestCluster(dir, 300);
+        cluster.startAll(TestCluster.REGION, 1);
+        putBeforeAndAfterARestart(160);
+        await().atMost(TestCluster.DEADLINE).until(() -> log().snapshot() != null);
+        flushAndRestart();
+        putBeforeAndAfterARestart(160);
+        await().atMost(TestCluster.DEADLINE).until(() -> log().firstIndex() > 200);
+    }
+
+    private void putBeforeAndAfterARestart(int each) {
+        cluster.putMany("a", each, "v");
+        flushAndRestart();
+        cluster.putMany("a", each, "v");
+    }
+
+    /** So that nothing is applied again. */
+    private void flushAndRestart() {
+        cluster.store(1).engine.replicas().flush();
+        restart();
+    }
+
+    @Test
+    void aStateMachineThatThrowsIsFatal() {
+        RaftGroup<Long> group = cluster.leader();
+        assertThatThrownBy(() -> group.propose(PutMachine.put("fail", "on purpose")).join())
+                .isInstanceOf(CompletionException.class)
+                .hasCauseInstanceOf(RaftOutcomeUnknownException.class);
+        await().atMost(TestCluster.DEADLINE).until(() -> !cluster.store(1).fatal.isEmpty());
+        assertThatThrownBy(() -> group.propose(PutMachine.put("a", "1")).join())
+                .hasCauseInstanceOf(ClosedException.class);
+    }
+
+    /** Its next entries would be taken for those that were applied once, and never be answered. */
+    @Test
+    void aLogThatHasLostItsEndIsFatal() {
+        cluster.putMany("a", 20, "v");
+        cluster.store(1).engine.replicas().flush();
+        log().truncateSuffix(log().lastIndex() - 10);
+        restart();
+
+        assertThatThrownBy(() -> cluster.leader().propose(PutMachine.put("b", "1")).join())
+                .hasCauseInstanceOf(RaftOutcomeUnknownException.class);
+        await().atMost(TestCluster.DEADLINE)
+                .until(() ->
+                        cluster.store(1).fatal.stream()
+                                .anyMatch(CorruptionException.class::isInstance));
+    }
+
+    @Test
+    void everyProposalEndsThoughTheReplicaIsClosedMeanwhile() throws InterruptedException {
+        for (int i = 0; i < 30; i++) {
+            RaftGroup<Long> group = cluster.leader();
+            Queue<CompletableFuture<Long>> outcomes = new ConcurrentLinkedQueue<>();
+            Runnable proposing =
+                    () -> {
+                        while (group.state().role() == GroupState.Role.LEADER) {
+                            outcomes.add(group.propose(PutMachine.put("a", "1")));
+                        }
+                    };
+            List<Thread> threads = List.of(new Thread(proposing), new Thread(proposing));
+            threads.forEach(Thread::start);
+            restart();
+            for (Thread thread : threads) {
+                thread.join();
+            }
+            assertThat(outcomes)
+                    .allSatisfy(outcome ->
+                            assertThat(outcome.handle((index, failure) -> true))
+                                    .succeedsWithin(TestCluster.DEADLINE));
+        }
+    }
+
+    @Test
+    void refusesEverythingOnceItIsClosed() {
+        RaftGroup<Long> group = cluster.leader();
+        group.close();
+        assertThatThrownBy(() -> group.propose(PutMachine.put("a", "1")).join())
+                .hasCauseInstanceOf(ClosedException.class);
+        assertThatThrownBy(() -> group.readIndex(RaftGroup.Consistency.READ_INDEX).join())
+                .hasCauseInstanceOf(ClosedException.class);
+        assertThat(cluster.store(1).fatal).isEmpty();
+    }
+}

@@ -1,0 +1,110 @@
+package io.flaredb.raft.group;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.proto.raft.Frame;
+import io.flaredb.proto.raft.FrameType;
+import io.flaredb.proto.raft.Frames;
+import io.flaredb.proto.raft.RaftGrpc;
+import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.jraft.PeerIdCodec;
+import io.flaredb.raft.testing.TestCluster;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteRequest;
+import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteResponse;
+import io.grpc.Grpc;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.ManagedChannel;
+import io.grpc.stub.StreamObserver;
+import java.nio.file.Path;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** A leader's lease is worth as much as its followers' refusal to elect another. */
+class VotesTest {
+    @TempDir Path dir;
+    private TestCluster cluster;
+
+    @BeforeEach
+    void start() {
+        cluster = new TestCluster(dir, 1_000_000);
+        cluster.startAll(TestCluster.REGION, 1, 2, 3);
+        cluster.keepLeader();
+        cluster.put("a", "1");
+    }
+
+    @AfterEach
+    void stop() {
+        cluster.close();
+    }
+
+    @Test
+    void areNotGivenWhileTheLeaderIsHeard() throws Exception {
+        assertThat(isGiven(FrameType.FRAME_TYPE_VOTE)).isFalse();
+    }
+
+    @Test
+    void areGivenWhereTheLeaderHasHandedOver() throws Exception {
+        assertThat(isGiven(FrameType.FRAME_TYPE_TRANSFER_VOTE)).isTrue();
+    }
+
+    /** Asks one follower to elect the other, as a candidate does whom both have encouraged. */
+    private boolean isGiven(FrameType type) throws Exception {
+        RaftGroup<Long> leader = cluster.leader();
+        long leaderId = leader.self().storeId();
+        RaftPeer voter = TestCluster.peer(leaderId % 3 + 1);
+        RaftPeer candidate = TestCluster.peer(voter.storeId() % 3 + 1);
+        RequestVoteRequest request =
+                RequestVoteRequest.newBuilder()
+                        .setGroupId(PeerIdCodec.group(cluster.clusterId, TestCluster.REGION))
+                        .setPeerId(PeerIdCodec.of(voter).toString())
+                        .setServerId(PeerIdCodec.of(candidate).toString())
+                        .setTerm(leader.state().term() + 10)
+                        .setLastLogTerm(leader.state().term() + 1)
+                        .setLastLogIndex(1_000_000)
+                        .setPreVote(false)
+                        .build();
+        Frame frame =
+                Frame.newBuilder()
+                        .setCall(1)
+                        .setType(type)
+                        .setMessage(request.toByteString())
+                        .build();
+        CompletableFuture<Frame> answer = new CompletableFuture<>();
+        HostAndPort address = cluster.store(voter.storeId()).server.address();
+        ManagedChannel channel =
+                Grpc.newChannelBuilderForAddress(
+                                address.host(), address.port(), InsecureChannelCredentials.create())
+                        .build();
+        try {
+            StreamObserver<Frames> requests =
+                    RaftGrpc.newStub(channel).heartbeat(new FirstAnswer(answer));
+            requests.onNext(Frames.newBuilder().addFrames(frame).build());
+            return RequestVoteResponse.parseFrom(answer.get(60, TimeUnit.SECONDS).getMessage())
+                    .getGranted();
+        } finally {
+            channel.shutdownNow();
+        }
+    }
+
+    private record FirstAnswer(CompletableFuture<Frame> answer) implements StreamObserver<Frames> {
+        @Override
+        public void onNext(Frames frames) {
+            answer.complete(frames.getFrames(0));
+        }
+
+        @Override
+        public void onError(Throwable failure) {
+            answer.completeExceptionally(failure);
+        }
+
+        @Override
+        public void onCompleted() {
+            answer.cancel(false);
+        }
+    }
+}

@@ -1,0 +1,27 @@
+package io.flaredb.raft.jraft;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.shaded.jraft.JRaftUtils;
+import io.flaredb.shaded.jraft.core.Scheduler;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+
+class JRaftTimerFactoryTest {
+    @Test
+    void theLibraryTakesOurTimersBeforeItsOwn() {
+        assertThat(JRaftUtils.raftTimerFactory()).isInstanceOf(JRaftTimerFactory.class);
+    }
+
+    @Test
+    void putsNothingOffForAsLongAsTheClockWasSetBack() {
+        Scheduler timers = new JRaftTimerFactory().getRaftScheduler(false, 1, "test");
+        try {
+            long seconds =
+                    timers.schedule(() -> {}, 15, TimeUnit.MINUTES).getDelay(TimeUnit.SECONDS);
+            assertThat(seconds).isLessThanOrEqualTo(JRaftTimerFactory.LONGEST_DELAY.toSeconds());
+        } finally {
+            timers.shutdown();
+        }
+    }
+}

@@ -1,0 +1,37 @@
+package io.flaredb.raft.jraft;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.shaded.jraft.util.ByteBufferCollector;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class KeptBuffersTest {
+    /** In a JVM of its own: the library decides it once, when its classes are loaded. */
+    @Test
+    void theLibraryKeepsNoBufferOfAMessageThatWasSent() throws IOException {
+        Process process =
+                new ProcessBuilder(
+                                List.of(
+                                        Path.of(System.getProperty("java.home"), "bin", "java")
+                                                .toString(),
+                                        "-cp",
+                                        System.getProperty("java.class.path"),
+                                        KeptBuffersTest.class.getName()))
+                        .redirectError(ProcessBuilder.Redirect.INHERIT)
+                        .start();
+        try (var said = process.inputReader()) {
+            assertThat(said.readLine()).isEqualTo("kept for the next message: false");
+        } finally {
+            process.destroyForcibly().onExit().join();
+        }
+    }
+
+    @SuppressWarnings("SystemOut") // read by the test
+    public static void main(String[] args) {
+        ByteBufferCollector buffer = ByteBufferCollector.allocateByRecyclers(1 << 20);
+        System.out.println("kept for the next message: " + buffer.recycle());
+    }
+}

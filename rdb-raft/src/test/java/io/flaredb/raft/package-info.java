@@ -1,4 +1,0 @@
-@NullMarked
-package io.flaredb.raft;
-
-import org.jspecify.annotations.NullMarked;

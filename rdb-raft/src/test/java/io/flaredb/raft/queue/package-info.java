@@ -1,4 +1,0 @@
-@NullMarked
-package io.flaredb.raft.queue;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,79 @@
+package io.flaredb.raft.snapshot;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.raft.testing.TestCluster;
+import io.flaredb.storage.RegionId;
+import java.nio.file.Path;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class LogCompactionSchedulerTest {
+    private static final RegionId BUSY = new RegionId(2);
+    private static final RegionId OTHER = new RegionId(3);
+    private static final int VALUE_BYTES = 256 << 10;
+    private static final String VALUE = "x".repeat(VALUE_BYTES);
+
+    @TempDir Path dir;
+    private TestCluster cluster;
+
+    @BeforeEach
+    void start() {
+        cluster = new TestCluster(dir, 1_000_000);
+        cluster.startAll(BUSY, 1);
+    }
+
+    @AfterEach
+    void stop() {
+        cluster.close();
+    }
+
+    @Test
+    void logsAreCutWhenTheyAreLongTogether() {
+        cluster.startAll(OTHER, 1);
+        write(OTHER, 2 << 20);
+
+        writeUntilCut();
+
+        await().atMost(TestCluster.DEADLINE).until(() -> isCut(OTHER));
+    }
+
+    @Test
+    void aRegionThatWasHardlyWrittenToIsLeftAlone() {
+        cluster.startAll(OTHER, 1);
+        write(OTHER, VALUE_BYTES);
+
+        writeUntilCut();
+
+        assertThat(isCut(OTHER)).isFalse();
+    }
+
+    @Test
+    void aLogThatAnotherReplicaMayNeedIsKept() {
+        cluster.startAll(OTHER, 1, 2);
+        write(OTHER, 2 << 20);
+
+        writeUntilCut();
+
+        assertThat(isCut(OTHER)).isFalse();
+    }
+
+    /** Less than the busy region would be cut for by itself. */
+    private void writeUntilCut() {
+        write(BUSY, SnapshotManager.AFTER_BYTES - VALUE_BYTES);
+        await().atMost(TestCluster.DEADLINE).until(() -> isCut(BUSY));
+    }
+
+    private void write(RegionId region, long bytes) {
+        for (long i = 0; i < bytes / VALUE_BYTES; i++) {
+            cluster.put(region, "k", VALUE);
+        }
+    }
+
+    private boolean isCut(RegionId region) {
+        return cluster.store(1).engine.replicas().log(region).snapshot() != null;
+    }
+}

@@ -1,0 +1,154 @@
+package io.flaredb.raft.snapshot;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.proto.raft.FetchRegionResponse;
+import io.flaredb.proto.raft.RegionChunk;
+import io.flaredb.proto.raft.RegionHeader;
+import io.flaredb.proto.raft.RegionTrailer;
+import io.flaredb.proto.raft.TableKind;
+import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.testing.TestCluster;
+import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.zip.CRC32C;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The library cancels a copy, and asks for it again. */
+class SnapshotReceiverTest {
+    private static final RaftPeer SENDER = new RaftPeer(2, 2);
+    private static final long APPLIED = 20;
+
+    @TempDir Path folder;
+
+    private final SnapshotReceiver receiver =
+            new SnapshotReceiver(SENDER, snapshot(10).meta(), this::staging, bytes -> {});
+
+    private Path staging() {
+        return folder;
+    }
+
+    private static MetadataSnapshot.At snapshot(long index) {
+        return new MetadataSnapshot.At(
+                SENDER,
+                SnapshotMeta.newBuilder()
+                        .setLastIncludedIndex(index)
+                        .setLastIncludedTerm(1)
+                        .build());
+    }
+
+    private void beginSending() {
+        receiver.onNext(
+                FetchRegionResponse.newBuilder()
+                        .setHeader(RegionHeader.newBuilder().setAppliedIndex(APPLIED))
+                        .build());
+    }
+
+    private void sendAll() {
+        ByteString records = ByteString.copyFromUtf8("records");
+        CRC32C crc = new CRC32C();
+        crc.update(records.asReadOnlyByteBuffer());
+        receiver.onNext(
+                FetchRegionResponse.newBuilder()
+                        .setChunk(
+                                RegionChunk.newBuilder()
+                                        .setKind(TableKind.TABLE_KIND_RAW)
+                                        .setData(records))
+                        .build());
+        receiver.onNext(
+                FetchRegionResponse.newBuilder()
+                        .setTrailer(
+                                RegionTrailer.newBuilder()
+                                        .setSizeBytes(records.size())
+                                        .setCrc32C((int) crc.getValue()))
+                        .build());
+        receiver.onCompleted();
+    }
+
+    @Test
+    void goesOnWithWhatHasComeWhenItIsWantedAgain() throws Exception {
+        beginSending();
+        receiver.cancel();
+        receiver.join();
+        assertThat(receiver.isOk()).isFalse();
+        assertThat(receiver.getReader()).isNull();
+
+        assertThat(receiver.resume(snapshot(15))).isTrue();
+        CompletableFuture<Void> joined =
+                CompletableFuture.runAsync(() -> {
+                    try {
+                        receiver.join();
+                    } catch (InterruptedException e) {
+                        throw new AssertionError(e);
+                    }
+                });
+        sendAll();
+
+        await().atMost(TestCluster.DEADLINE).until(joined::isDone);
+        assertThat(receiver.isOk()).isTrue();
+        ReceivedSnapshot fetched = Objects.requireNonNull(receiver.getReader());
+        assertThat(fetched.at()).isEqualTo(snapshot(15));
+        assertThat(content()).isEqualTo("records");
+    }
+
+    @Test
+    void hasAllIfTheRestCameMeanwhile() throws Exception {
+        beginSending();
+        receiver.cancel();
+        sendAll();
+
+        assertThat(receiver.resume(snapshot(10))).isTrue();
+        receiver.join();
+        assertThat(receiver.getReader()).isNotNull();
+    }
+
+    @Test
+    void isOfNoUseForASnapshotThatReachesFurther() {
+        beginSending();
+        receiver.cancel();
+        assertThat(receiver.resume(snapshot(APPLIED + 1))).isFalse();
+    }
+
+    /** Who sends it may be a leader that is no more. */
+    @Test
+    void isOfNoUseForWhatAnotherReplicaAnnounces() {
+        beginSending();
+        receiver.cancel();
+        assertThat(
+                        receiver.resume(
+                                new MetadataSnapshot.At(new RaftPeer(3, 3), snapshot(10).meta())))
+                .isFalse();
+    }
+
+    @Test
+    void isNotResumedWhileItIsWantedNorOnceItIsGivenUp() {
+        beginSending();
+        assertThat(receiver.resume(snapshot(10))).isFalse();
+        receiver.cancel();
+        sendAll();
+        receiver.giveUp();
+        assertThat(receiver.resume(snapshot(10))).isFalse();
+        assertThat(folder).doesNotExist();
+    }
+
+    /** The library takes it for a format. */
+    @Test
+    @SuppressWarnings("OrphanedFormatString") // which is the point
+    void saysWhyItFailedWithAPercentSign() {
+        receiver.onError(new IOException("no room in /srv/my%20data"));
+        assertThat(String.format(receiver.getErrorMsg())).isEqualTo("no room in /srv/my%20data");
+    }
+
+    private String content() throws IOException {
+        return Files.readString(
+                folder.resolve(TableKind.TABLE_KIND_RAW + "-0.table"), StandardCharsets.UTF_8);
+    }
+}

@@ -1,0 +1,92 @@
+package io.flaredb.raft.testing;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.raft.Entry;
+import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.StateMachine;
+import io.flaredb.storage.ApplyBatch;
+import io.flaredb.storage.Command;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.StorageEngine;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
+
+/** Puts what entries of the form {@code key=value} say, and answers with their index. */
+public final class PutMachine implements StateMachine<Long> {
+    private final RegionId region;
+    private final StorageEngine engine;
+    volatile byte[] description = new byte[0];
+    public volatile List<RaftPeer> lastMembers = List.of();
+    public volatile boolean failsWhenInstalled;
+    public volatile @Nullable Object lastDecoded; // of the last entry
+
+    /** Nothing is applied while somebody holds it. */
+    public final Lock applying = new ReentrantLock();
+
+    public PutMachine(RegionId region, StorageEngine engine) {
+        this.region = region;
+        this.engine = engine;
+    }
+
+    public static byte[] put(String key, String value) {
+        return (key + "=" + value).getBytes(UTF_8);
+    }
+
+    @Override
+    @SuppressWarnings("LockNotBeforeTry") // it only waits for the lock
+    public List<Long> apply(List<Entry> entries) {
+        List<Long> indexes = new ArrayList<>();
+        applying.lock();
+        applying.unlock();
+        try (ApplyBatch batch = engine.replicas().newBatch()) {
+            for (Entry entry : entries) {
+                String[] parts = new String(entry.bytes(), UTF_8).split("=", 2);
+                if (parts[0].equals("fail")) {
+                    throw new IllegalStateException(parts[1]);
+                }
+                batch.apply(
+                        region,
+                        entry.index(),
+                        new Command.RawPut(key(region, parts[0]), Bytes.utf8(parts[1])));
+                indexes.add(entry.index());
+                lastDecoded = entry.decoded();
+            }
+            batch.commit();
+        }
+        return indexes;
+    }
+
+    /** Regions share an engine, so each has its own keys. */
+    static Bytes key(RegionId region, String name) {
+        return Bytes.utf8("r" + region.value() + "/" + name);
+    }
+
+    @Override
+    public KeyRange range() {
+        return KeyRange.startingWith(key(region, ""));
+    }
+
+    @Override
+    public byte[] describe() {
+        return "described".getBytes(UTF_8);
+    }
+
+    @Override
+    public List<RaftPeer> lastMembers() {
+        return lastMembers;
+    }
+
+    @Override
+    public void installed(byte[] received) {
+        if (failsWhenInstalled) {
+            throw new IllegalStateException("thrown by this test");
+        }
+        description = received;
+    }
+}

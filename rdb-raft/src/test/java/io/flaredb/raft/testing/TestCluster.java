@@ -1,0 +1,252 @@
+package io.flaredb.raft.testing;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.raft.GroupState;
+import io.flaredb.raft.RaftConfiguration;
+import io.flaredb.raft.RaftFailure;
+import io.flaredb.raft.RaftOptions;
+import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.RaftTiming;
+import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.raft.jraft.PeerIdCodec;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.shaded.jraft.Node;
+import io.flaredb.shaded.jraft.NodeManager;
+import io.flaredb.storage.KeyValue;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.StorageEngine;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ThreadLocalRandom;
+import org.awaitility.core.ConditionFactory;
+import org.jspecify.annotations.Nullable;
+
+/** Stores in one process that replicate one region, or several, to each other. */
+public final class TestCluster implements AutoCloseable {
+    public static final RegionId REGION = new RegionId(1);
+    public static final Duration DEADLINE = Duration.ofSeconds(60);
+
+    public static final RaftTiming QUICK =
+            new RaftTiming(Duration.ofMillis(500), Duration.ofMillis(500));
+
+    /** Longer than any pause of a busy machine. */
+    private static final Duration PATIENT = Duration.ofSeconds(20);
+
+    public final long clusterId = ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE);
+    final Map<Long, HostAndPort> addresses = new ConcurrentHashMap<>();
+    public final Map<Long, TestStore> stores = new TreeMap<>();
+    private final Path dir;
+    private final long snapshotAfterEntries;
+    private final long sendBytesPerSecond;
+
+    public TestCluster(Path dir, long snapshotAfterEntries) {
+        this(dir, snapshotAfterEntries, 64L << 20);
+    }
+
+    public TestCluster(Path dir, long snapshotAfterEntries, long sendBytesPerSecond) {
+        this.dir = dir;
+        this.snapshotAfterEntries = snapshotAfterEntries;
+        this.sendBytesPerSecond = sendBytesPerSecond;
+    }
+
+    /** A peer on each store has the store's id. */
+    public static RaftPeer peer(long storeId) {
+        return new RaftPeer(storeId, storeId);
+    }
+
+    public static RaftConfiguration members(long... storeIds) {
+        return new RaftConfiguration(Arrays.stream(storeIds).mapToObj(TestCluster::peer).toList());
+    }
+
+    public RaftOptions options(long storeId) {
+        return new RaftOptions(clusterId, storeId, QUICK, snapshotAfterEntries, sendBytesPerSecond);
+    }
+
+    public TestStore open(long storeId) {
+        TestStore store =
+                new TestStore(dir.resolve("store" + storeId), options(storeId), addresses);
+        stores.put(storeId, store);
+        return store;
+    }
+
+    public void startAll(RegionId region, long... storeIds) {
+        for (long id : storeIds) {
+            if (!stores.containsKey(id)) {
+                open(id);
+            }
+        }
+        for (long id : storeIds) {
+            store(id).start(region, id, members(storeIds));
+        }
+    }
+
+    public TestStore store(long id) {
+        TestStore store = stores.get(id);
+        if (store == null) {
+            throw new IllegalArgumentException("store " + id + " is down");
+        }
+        return store;
+    }
+
+    public void stop(long id) {
+        store(id).close();
+        stores.remove(id);
+    }
+
+    public RaftGroup<Long> group(long storeId) {
+        return group(storeId, REGION);
+    }
+
+    RaftGroup<Long> group(long storeId, RegionId region) {
+        RaftGroup<Long> group = store(storeId).groups.get(region);
+        if (group == null) {
+            throw new IllegalArgumentException("no region " + region + " on store " + storeId);
+        }
+        return group;
+    }
+
+    public RaftGroup<Long> leader() {
+        return leader(REGION);
+    }
+
+    RaftGroup<Long> leader(RegionId region) {
+        return soon().until(() -> leaderNow(region), found -> found != null);
+    }
+
+    /**
+     * Waits for a leader, which then stays until it hands over. Else a pause of half a second, to
+     * collect garbage say, has another elected.
+     */
+    public void keepLeader() {
+        soon().until(() -> {
+            electAfter(QUICK.electionTimeout());
+            RaftGroup<Long> leader = leader();
+            electAfter(PATIENT);
+            return isFollowedByAll(leader);
+        });
+    }
+
+    /** Sets the election timeout of the replicas that run. */
+    public void electAfter(Duration silence) {
+        replicas().forEach(node -> node.resetElectionTimeoutMs((int) silence.toMillis()));
+    }
+
+    private boolean isFollowedByAll(RaftGroup<Long> leader) {
+        return replicas().stream()
+                .allMatch(node -> PeerIdCodec.of(leader.self()).equals(node.getLeaderId()));
+    }
+
+    private List<Node> replicas() {
+        return NodeManager.getInstance().getNodesByGroupId(PeerIdCodec.group(clusterId, REGION));
+    }
+
+    /** Asks at once, then often: most conditions here hold already. */
+    private static ConditionFactory soon() {
+        return await().atMost(DEADLINE)
+                .pollDelay(Duration.ZERO)
+                .pollInterval(Duration.ofMillis(20));
+    }
+
+    private @Nullable RaftGroup<Long> leaderNow(RegionId region) {
+        @Nullable RaftGroup<Long> best = null;
+        for (TestStore store : stores.values()) {
+            RaftGroup<Long> group = store.groups.get(region);
+            if (group != null
+                    && group.state().role() == GroupState.Role.LEADER
+                    && (best == null || group.state().term() > best.state().term())) {
+                best = group;
+            }
+        }
+        return best;
+    }
+
+    /** Puts, again and again until it is done. */
+    public void put(String key, String value) {
+        put(REGION, key, value);
+    }
+
+    public void put(RegionId region, String key, String value) {
+        soon().until(() -> {
+            RaftGroup<Long> leader = leaderNow(region);
+            if (leader == null) {
+                return false;
+            }
+            try {
+                leader.propose(PutMachine.put(key, value)).join();
+                return true;
+            } catch (CompletionException e) {
+                if (e.getCause() instanceof RaftFailure) {
+                    return false;
+                }
+                throw e;
+            }
+        });
+    }
+
+    /**
+     * Puts so many keys, numbered from 0 behind a prefix, many at a time; waits for all. Of several
+     * replicas the leader has to be {@linkplain #keepLeader kept}.
+     */
+    public void putMany(String prefix, int count, String value) {
+        RaftGroup<Long> leader = leader();
+        List<CompletableFuture<Long>> window = new ArrayList<>();
+        for (int i = 0; i < count; i++) {
+            window.add(leader.propose(PutMachine.put(prefix + i, value)));
+            if (window.size() == 256 || i == count - 1) {
+                window.forEach(CompletableFuture::join);
+                window.clear();
+            }
+        }
+    }
+
+    /** Makes every store that is up forget the log of all that is there now. */
+    public void cutLogs() {
+        for (int i = 0; i < 2; i++) { // the log is cut behind the snapshot before
+            put("cut" + i, "x");
+            for (TestStore store : stores.values()) {
+                awaitValue(store.id, "cut" + i, "x");
+                group(store.id).snapshot().join();
+            }
+        }
+        for (TestStore store : stores.values()) {
+            soon().until(() -> store.engine.replicas().log(REGION).firstIndex() > 300);
+        }
+    }
+
+    public @Nullable String get(long storeId, String key) {
+        return get(storeId, REGION, key);
+    }
+
+    public @Nullable String get(long storeId, RegionId region, String key) {
+        Bytes value = store(storeId).engine.get(PutMachine.key(region, key));
+        return value == null ? null : new String(value.unsafeArray(), UTF_8);
+    }
+
+    public void awaitValue(long storeId, String key, String value) {
+        soon().until(() -> value.equals(get(storeId, key)));
+    }
+
+    public List<KeyValue> contents(long storeId) {
+        StorageEngine engine = store(storeId).engine;
+        return engine.scan(new KeyRange(Bytes.EMPTY, Bytes.EMPTY), 1_000_000, Long.MAX_VALUE)
+                .entries();
+    }
+
+    @Override
+    public void close() {
+        stores.values().forEach(TestStore::close);
+        stores.clear();
+    }
+}

@@ -1,0 +1,77 @@
+package io.flaredb.raft.testing;
+
+import io.flaredb.raft.RaftConfiguration;
+import io.flaredb.raft.RaftOptions;
+import io.flaredb.raft.group.RaftGroup;
+import io.flaredb.raft.group.RaftHost;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.RpcServer;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.StorageOptions;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+
+/** A store with a real engine and a real server on loopback. */
+public final class TestStore implements AutoCloseable {
+    public static final StorageOptions SMALL = new StorageOptions(8 << 20, 1 << 20, 1 << 20);
+
+    final long id;
+    public final StorageEngine engine;
+    final RaftHost host;
+    public final RpcServer server;
+    public final List<Throwable> fatal = new CopyOnWriteArrayList<>();
+    final Map<RegionId, RaftGroup<Long>> groups = new ConcurrentHashMap<>();
+    private final Map<RegionId, PutMachine> machines = new ConcurrentHashMap<>();
+
+    /**
+     * @param addresses where the stores are; this one puts itself there
+     */
+    public TestStore(Path dir, RaftOptions options, Map<Long, HostAndPort> addresses) {
+        id = options.storeId();
+        engine = StorageEngine.open(dir, SMALL);
+        host = RaftHost.open(engine, options, addresses::get, fatal::add);
+        server =
+                RpcServer.start(
+                        new HostAndPort("127.0.0.1", 0),
+                        List.of(host.service()),
+                        Duration.ofMillis(100));
+        addresses.put(id, server.address());
+    }
+
+    public RaftGroup<Long> start(RegionId region, long peerId, RaftConfiguration initial) {
+        return start(region, peerId, initial, new PutMachine(region, engine));
+    }
+
+    public RaftGroup<Long> start(
+            RegionId region, long peerId, RaftConfiguration initial, PutMachine machine) {
+        RaftGroup<Long> group = host.start(region, peerId, initial, machine);
+        machines.put(region, machine);
+        groups.put(region, group);
+        return group;
+    }
+
+    public PutMachine machine(RegionId region) {
+        PutMachine machine = machines.get(region);
+        if (machine == null) {
+            throw new IllegalArgumentException("no region " + region + " on store " + id);
+        }
+        return machine;
+    }
+
+    /** What came with the records of another replica; empty: none came. */
+    public byte[] description(RegionId region) {
+        return machine(region).description;
+    }
+
+    @Override
+    public void close() {
+        host.close();
+        server.close();
+        engine.close();
+    }
+}

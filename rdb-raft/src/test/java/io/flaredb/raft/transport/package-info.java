@@ -1,4 +1,0 @@
-@NullMarked
-package io.flaredb.raft.transport;
-
-import org.jspecify.annotations.NullMarked;
