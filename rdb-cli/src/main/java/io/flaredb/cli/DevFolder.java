@@ -1,7 +1,7 @@
 package io.flaredb.cli;
 
-import io.flaredb.storage.DataFolderUnusableException;
-import io.flaredb.storage.DataFolders;
+import io.flaredb.storage.DataDirectoryUnusableException;
+import io.flaredb.storage.datadir.DataDirectoryChecks;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
@@ -28,7 +28,7 @@ record DevFolder(Path path) {
 
     /**
      * @throws CommandException if it holds the data of several stores, or is a data folder itself
-     * @throws DataFolderUnusableException if it holds something else
+     * @throws DataDirectoryUnusableException if it holds something else
      */
     void checkForOneProcess() {
         checkForForeignFiles();
@@ -43,7 +43,7 @@ record DevFolder(Path path) {
      * @param nodes how many stores are to run; more than there were is well
      * @throws CommandException if it holds the data of a single store, or of more stores, or is a
      *     data folder itself
-     * @throws DataFolderUnusableException if it holds something else
+     * @throws DataDirectoryUnusableException if it holds something else
      */
     void checkForNodes(int nodes) {
         checkForForeignFiles();
@@ -64,18 +64,18 @@ record DevFolder(Path path) {
      * @throws CommandException if it does, and the only store's folder is gone
      */
     void checkForLostStore(boolean known) {
-        if (known && !DataFolders.isOne(onlyStore())) {
+        if (known && !DataDirectoryChecks.isOne(onlyStore())) {
             throw refusal("holds no store, but its pd knows one: put its folder \"store\" back");
         }
     }
 
     private void checkForForeignFiles() {
-        if (DataFolders.isOne(path)) {
+        if (DataDirectoryChecks.isOne(path)) {
             throw refusal("is that of a single pd or server: start that");
         }
         boolean made = Files.exists(pd()) || Files.exists(onlyStore()) || stores() > 0;
         if (!made && Files.isDirectory(path)) {
-            DataFolders.refuseForeignFiles(path);
+            DataDirectoryChecks.refuseForeignFiles(path);
         }
     }
 

@@ -4,7 +4,7 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
-import io.flaredb.storage.StoreIdentity;
+import io.flaredb.storage.meta.StoreIdentity;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.slf4j.Logger;

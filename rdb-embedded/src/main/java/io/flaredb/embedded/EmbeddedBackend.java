@@ -20,11 +20,11 @@ import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.Descriptions;
 import io.flaredb.client.spi.Page;
 import io.flaredb.client.spi.SeveralRegions;
+import io.flaredb.kv.command.Command;
 import io.flaredb.pd.PlacementDriver;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.CasStep;
-import io.flaredb.storage.Command;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.engine.StorageEngine;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -137,7 +137,7 @@ final class EmbeddedBackend implements Backend {
     private static Command putAll(List<KeyValue> entries) {
         return new Command.RawPutAll(
                 entries.stream()
-                        .map(entry -> new io.flaredb.storage.KeyValue(entry.key(), entry.value()))
+                        .map(entry -> new io.flaredb.storage.RawEntry(entry.key(), entry.value()))
                         .toList());
     }
 

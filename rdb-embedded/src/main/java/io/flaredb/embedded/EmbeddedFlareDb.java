@@ -15,10 +15,10 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.DataFolders;
-import io.flaredb.storage.StorageEngine;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.datadir.DataDirectoryChecks;
+import io.flaredb.storage.engine.StorageEngine;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -64,7 +64,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
                 driver.close();
                 throw e;
             }
-        } catch (io.flaredb.storage.CorruptionException e) {
+        } catch (io.flaredb.storage.DataCorruptionException e) {
             throw new CorruptionException(String.valueOf(e.getMessage()), e);
         } catch (StorageException | PdException e) {
             refuseIfInterrupted(dataDir); // by then a file that was being opened says so
@@ -74,7 +74,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
 
     private Backend openStore(
             Path dataDir, PlacementDriver driver, FatalFailure fatal, Timer timer) {
-        if (!DataFolders.isOne(dataDir) && !driver.stores().isEmpty()) {
+        if (!DataDirectoryChecks.isOne(dataDir) && !driver.stores().isEmpty()) {
             // A new one would hold nothing, and the cluster would know it for good.
             throw new RefusedException(
                     "data folder "
@@ -181,14 +181,14 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             if (Files.exists(dataDir.resolve("pd")) || Files.exists(dataDir.resolve("store"))) {
                 return;
             }
-            if (DataFolders.isOne(dataDir)) {
+            if (DataDirectoryChecks.isOne(dataDir)) {
                 throw new RefusedException(
                         "data folder "
                                 + dataDir
                                 + " is that of a single pd or server: allowed are an empty folder,"
                                 + " or one of an embedded store or flaredb dev");
             }
-            DataFolders.refuseForeignFiles(dataDir);
+            DataDirectoryChecks.refuseForeignFiles(dataDir);
         } catch (IOException e) {
             throw new RefusedException("data folder " + dataDir + " cannot be used: " + e, e);
         }

@@ -7,6 +7,8 @@ import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
 import io.flaredb.client.retry.Timer;
 import io.flaredb.client.spi.Fates;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
 import io.flaredb.pd.PlacementDriver;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.server.StoreNode;
@@ -14,10 +16,8 @@ import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.Command;
-import io.flaredb.storage.CorruptionException;
-import io.flaredb.storage.Outcome;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.engine.StorageEngine;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -90,7 +90,7 @@ final class EmbeddedStore implements AutoCloseable {
             try {
                 result.complete(work.get());
             } catch (RuntimeException | Error e) {
-                if (e instanceof CorruptionException) { // even if the caller waits no more
+                if (e instanceof DataCorruptionException) { // even if the caller waits no more
                     fatal.accept(e);
                 }
                 result.completeExceptionally(e);
@@ -118,7 +118,7 @@ final class EmbeddedStore implements AutoCloseable {
     <A> CompletableFuture<A> write(
             RegionPeer region,
             Command command,
-            Function<Outcome, A> answer,
+            Function<CommandResult, A> answer,
             Function<A, Resolution> resolution,
             Deadline deadline) {
         return retry.run(

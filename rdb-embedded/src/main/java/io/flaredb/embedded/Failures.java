@@ -31,7 +31,7 @@ final class Failures {
             case RegionException refused -> refused(refused.error());
             case IllegalArgumentException invalid ->
                     new InvalidRequestException(text(invalid), invalid);
-            case io.flaredb.storage.CorruptionException damaged ->
+            case io.flaredb.storage.DataCorruptionException damaged ->
                     new CorruptionException(text(damaged), damaged);
             case ReadFailedException failed -> new RetryableException(text(failed), 0, failed);
             case TimeoutException late ->

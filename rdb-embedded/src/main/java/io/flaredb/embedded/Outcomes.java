@@ -3,7 +3,7 @@ package io.flaredb.embedded;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasResult;
-import io.flaredb.storage.Outcome;
+import io.flaredb.kv.command.CommandResult;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -13,19 +13,21 @@ import java.util.Optional;
 final class Outcomes {
     private Outcomes() {}
 
-    static Outcome written(Outcome outcome) {
-        if (!(outcome instanceof Outcome.Written)) {
+    static CommandResult written(CommandResult outcome) {
+        if (!(outcome instanceof CommandResult.Written)) {
             throw unexpected(outcome);
         }
         return outcome;
     }
 
-    static CasResult swap(Outcome outcome) {
+    static CasResult swap(CommandResult outcome) {
         return switch (outcome) {
-            case Outcome.Swapped(long version) -> new CasResult.Swapped(version);
-            case Outcome.Conflict(long version, var value) ->
+            case CommandResult.Swapped(long version) -> new CasResult.Swapped(version);
+            case CommandResult.Conflict(long version, var value) ->
                     new CasResult.Conflict(version, Optional.ofNullable(value));
-            case Outcome.Written _, Outcome.BatchSwapped _, Outcome.BatchConflict _ ->
+            case CommandResult.Written _,
+                    CommandResult.BatchSwapped _,
+                    CommandResult.BatchConflict _ ->
                     throw unexpected(outcome);
         };
     }
@@ -40,13 +42,13 @@ final class Outcomes {
     /**
      * @param keys of the command, in its order
      */
-    static CasBatchResult batch(List<Bytes> keys, Outcome outcome) {
+    static CasBatchResult batch(List<Bytes> keys, CommandResult outcome) {
         return switch (outcome) {
-            case Outcome.BatchSwapped(var versions) ->
+            case CommandResult.BatchSwapped(var versions) ->
                     new CasBatchResult.Swapped(byKey(keys, versions));
-            case Outcome.BatchConflict(var versions) ->
+            case CommandResult.BatchConflict(var versions) ->
                     new CasBatchResult.Conflict(byKey(keys, versions));
-            case Outcome.Written _, Outcome.Swapped _, Outcome.Conflict _ ->
+            case CommandResult.Written _, CommandResult.Swapped _, CommandResult.Conflict _ ->
                     throw unexpected(outcome);
         };
     }
@@ -59,7 +61,7 @@ final class Outcomes {
         return byKey;
     }
 
-    private static IllegalStateException unexpected(Outcome outcome) {
+    private static IllegalStateException unexpected(CommandResult outcome) {
         return new IllegalStateException("a command of another kind ends as " + outcome);
     }
 }

@@ -19,7 +19,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageEngine;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;

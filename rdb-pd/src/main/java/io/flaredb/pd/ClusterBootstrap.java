@@ -7,7 +7,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.RegionRoute;
-import io.flaredb.storage.KeyValue;
+import io.flaredb.storage.RawEntry;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -67,7 +67,7 @@ final class ClusterBootstrap {
                         waiting.keySet().stream().limit(layout.replicas()).toList(),
                         state.nextPeerId());
         ClusterState next = state.withFirstRegions(routes);
-        List<KeyValue> records = new ArrayList<>();
+        List<RawEntry> records = new ArrayList<>();
         records.add(MetadataCodec.nextPeerId(next.nextPeerId()));
         routes.forEach(route -> records.add(MetadataCodec.region(route)));
         return new Change(next, records);

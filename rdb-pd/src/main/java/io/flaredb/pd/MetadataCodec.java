@@ -6,9 +6,9 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.UuidBytes;
-import io.flaredb.storage.KeyValue;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ScanPage;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.NavigableMap;
@@ -48,24 +48,24 @@ final class MetadataCodec {
 
     private MetadataCodec() {}
 
-    static KeyValue nextPeerId(long id) {
-        return new KeyValue(NEXT_PEER_ID, u64(id));
+    static RawEntry nextPeerId(long id) {
+        return new RawEntry(NEXT_PEER_ID, u64(id));
     }
 
-    static KeyValue nextStoreId(long id) {
-        return new KeyValue(NEXT_STORE_ID, u64(id));
+    static RawEntry nextStoreId(long id) {
+        return new RawEntry(NEXT_STORE_ID, u64(id));
     }
 
-    static KeyValue tsoBound(long bound) {
-        return new KeyValue(TSO_BOUND, u64(bound));
+    static RawEntry tsoBound(long bound) {
+        return new RawEntry(TSO_BOUND, u64(bound));
     }
 
-    static KeyValue region(RegionRoute route) {
-        return new KeyValue(
+    static RawEntry region(RegionRoute route) {
+        return new RawEntry(
                 numbered(REGION, route.getRegion().getId()), Bytes.wrap(route.toByteArray()));
     }
 
-    static KeyValue store(StoreRecord store) {
+    static RawEntry store(StoreRecord store) {
         byte[] status =
                 StoreStatus.newBuilder()
                         .setStore(store.descriptor())
@@ -80,12 +80,12 @@ final class MetadataCodec {
                         .put(UuidBytes.encode(store.uuid()))
                         .put(status)
                         .array();
-        return new KeyValue(numbered(STORE, store.id()), Bytes.wrap(value));
+        return new RawEntry(numbered(STORE, store.id()), Bytes.wrap(value));
     }
 
     /** Of a store that was removed there is a record without anything. */
-    static KeyValue removedStore(long id) {
-        return new KeyValue(numbered(STORE, id), Bytes.EMPTY);
+    static RawEntry removedStore(long id) {
+        return new RawEntry(numbered(STORE, id), Bytes.EMPTY);
     }
 
     static long readU64(Bytes key, Bytes value) {
@@ -104,8 +104,8 @@ final class MetadataCodec {
         Loading loading = new Loading();
         KeyRange rest = KeyRange.ALL;
         for (; ; ) {
-            ScanPage<KeyValue> page = engine.scan(rest, PAGE_ENTRIES, PAGE_BYTES);
-            for (KeyValue record : page.entries()) {
+            ScanPage<RawEntry> page = engine.scan(rest, PAGE_ENTRIES, PAGE_BYTES);
+            for (RawEntry record : page.entries()) {
                 try {
                     loading.add(record.key(), record.value());
                 } catch (InvalidProtocolBufferException e) {

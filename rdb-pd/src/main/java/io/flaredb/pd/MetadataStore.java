@@ -1,14 +1,14 @@
 package io.flaredb.pd;
 
+import io.flaredb.kv.command.Command;
 import io.flaredb.pd.tso.HighWaterMarkStore;
-import io.flaredb.storage.ApplyBatch;
-import io.flaredb.storage.Command;
-import io.flaredb.storage.CorruptionException;
-import io.flaredb.storage.KeyValue;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.WriteFailedException;
+import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
@@ -27,7 +27,7 @@ final class MetadataStore implements HighWaterMarkStore {
      *
      * @param records what of {@code next} must be durable before it is published; may be empty
      */
-    record Change(ClusterState next, List<KeyValue> records) {}
+    record Change(ClusterState next, List<RawEntry> records) {}
 
     private final StorageEngine engine;
     private final Consumer<Throwable> onFatal;
@@ -68,7 +68,7 @@ final class MetadataStore implements HighWaterMarkStore {
      */
     ClusterState change(Function<ClusterState, Change> decision) {
         writes.lock();
-        try (ApplyBatch batch = engine.newBatch()) {
+        try (StorageBatch batch = engine.newBatch()) {
             if (uncertain) {
                 state = MetadataCodec.load(engine);
                 uncertain = false;
@@ -80,7 +80,7 @@ final class MetadataStore implements HighWaterMarkStore {
         } catch (WriteFailedException e) {
             uncertain = true;
             throw new PlacementDriverException.Unavailable(e);
-        } catch (CorruptionException e) {
+        } catch (DataCorruptionException e) {
             onFatal.accept(e);
             throw new PlacementDriverException.Unavailable(e);
         } catch (StorageException e) {
@@ -101,10 +101,10 @@ final class MetadataStore implements HighWaterMarkStore {
     @Override
     public void persist(long bound) {
         writes.lock();
-        try (ApplyBatch batch = engine.newBatch()) {
+        try (StorageBatch batch = engine.newBatch()) {
             engine.checkFolder(); // here, since this comes around every second
             write(batch, List.of(MetadataCodec.tsoBound(bound)));
-        } catch (CorruptionException e) {
+        } catch (DataCorruptionException e) {
             onFatal.accept(e);
             throw e;
         } finally {
@@ -112,7 +112,7 @@ final class MetadataStore implements HighWaterMarkStore {
         }
     }
 
-    private void write(ApplyBatch batch, List<KeyValue> records) {
+    private void write(StorageBatch batch, List<RawEntry> records) {
         if (!records.isEmpty()) {
             batch.apply(
                     RegionId.STORE,

@@ -18,10 +18,10 @@ import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.proto.pd.StoreStatus;
-import io.flaredb.storage.Role;
-import io.flaredb.storage.StorageEngine;
 import io.flaredb.storage.StorageOptions;
-import io.flaredb.storage.StoreIdentity;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ProcessRole;
+import io.flaredb.storage.meta.StoreIdentity;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -104,7 +104,7 @@ public final class PlacementDriver implements AutoCloseable {
      */
     public static PlacementDriver open(
             Path dataDir, PlacementDriverOptions options, Consumer<Throwable> onFatal) {
-        StorageEngine engine = StorageEngine.open(dataDir, STORAGE, Role.PLACEMENT_DRIVER);
+        StorageEngine engine = StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
         try {
             StoreIdentity identity = engine.identity().orElseGet(() -> createCluster(engine));
             MetadataStore state = new MetadataStore(engine, onFatal);
@@ -351,7 +351,7 @@ public final class PlacementDriver implements AutoCloseable {
         SecureRandom random = new SecureRandom();
         StoreIdentity identity =
                 new StoreIdentity(
-                        Role.PLACEMENT_DRIVER,
+                        ProcessRole.PLACEMENT_DRIVER,
                         UUID.randomUUID(),
                         random.nextLong(1, Long.MAX_VALUE),
                         0);

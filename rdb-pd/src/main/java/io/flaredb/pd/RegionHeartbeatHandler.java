@@ -5,7 +5,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionRoute;
-import io.flaredb.storage.KeyValue;
+import io.flaredb.storage.RawEntry;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -39,7 +39,7 @@ final class RegionHeartbeatHandler {
             return new Change(state, List.of());
         }
         ClusterState next = state.withRegion(route);
-        List<KeyValue> records = new ArrayList<>();
+        List<RawEntry> records = new ArrayList<>();
         records.add(MetadataCodec.region(route));
         if (next.nextPeerId() != state.nextPeerId()) {
             records.add(MetadataCodec.nextPeerId(next.nextPeerId()));

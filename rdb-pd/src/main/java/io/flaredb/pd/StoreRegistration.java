@@ -8,7 +8,7 @@ import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.UuidBytes;
-import io.flaredb.storage.KeyValue;
+import io.flaredb.storage.RawEntry;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -92,7 +92,7 @@ record StoreRegistration(
             checkReplaceable(owner, state);
         }
         ClusterState next = state;
-        List<KeyValue> records = new ArrayList<>();
+        List<RawEntry> records = new ArrayList<>();
         StoreRecord before =
                 known == null
                         ? new StoreRecord(state.nextStoreId(), uuid, address, nowMillis)

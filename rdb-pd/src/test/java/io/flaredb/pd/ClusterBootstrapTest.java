@@ -9,18 +9,18 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.Command;
 import io.flaredb.pd.tso.WallClock;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.RegionRoute;
-import io.flaredb.storage.Command;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.Role;
-import io.flaredb.storage.StorageEngine;
 import io.flaredb.storage.StorageOptions;
-import io.flaredb.storage.StoreIdentity;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ProcessRole;
+import io.flaredb.storage.meta.StoreIdentity;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -234,7 +234,8 @@ class ClusterBootstrapTest {
                         .setLeader(region(1, "", "", 1).getPeers(0))
                         .build();
         try (StorageEngine engine = StorageEngine.open(old, StorageOptions.defaults())) {
-            engine.writeIdentity(new StoreIdentity(Role.PLACEMENT_DRIVER, new UUID(9, 9), 77, 0));
+            engine.writeIdentity(
+                    new StoreIdentity(ProcessRole.PLACEMENT_DRIVER, new UUID(9, 9), 77, 0));
             engine.apply(
                     RegionId.STORE,
                     List.of(
@@ -258,7 +259,7 @@ class ClusterBootstrapTest {
         }
     }
 
-    private static Command put(io.flaredb.storage.KeyValue record) {
+    private static Command put(io.flaredb.storage.RawEntry record) {
         return new Command.RawPut(record.key(), record.value());
     }
 

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.pd.MetadataStore.Change;
-import io.flaredb.storage.CorruptionException;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.engine.StorageEngine;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
@@ -71,7 +71,7 @@ class MetadataStoreTest {
     @Test
     void aDamagedFolderEndsThePlacementDriver() {
         MetadataStore state = new MetadataStore(engine, fatal::add);
-        CorruptionException damaged = new CorruptionException("thrown by this test", null);
+        DataCorruptionException damaged = new DataCorruptionException("thrown by this test", null);
         assertThatThrownBy(() ->
                         state.change(current -> {
                             throw damaged;

@@ -8,16 +8,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Command;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
-import io.flaredb.storage.Command;
-import io.flaredb.storage.DataFolderInUseException;
-import io.flaredb.storage.DataFolderUnusableException;
+import io.flaredb.storage.DataDirectoryInUseException;
+import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.Role;
-import io.flaredb.storage.StorageEngine;
 import io.flaredb.storage.StorageOptions;
-import io.flaredb.storage.StoreIdentity;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ProcessRole;
+import io.flaredb.storage.meta.StoreIdentity;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
@@ -307,19 +307,19 @@ class PlacementDriverTest {
                                 folder.resolve("pd"),
                                 PlacementDriverOptions.defaults(),
                                 failure -> {}))
-                .isInstanceOf(DataFolderInUseException.class);
+                .isInstanceOf(DataDirectoryInUseException.class);
     }
 
     @Test
     void refusesAStoresDataFolder() {
         Path store = folder.resolve("store");
         try (StorageEngine engine = StorageEngine.open(store, StorageOptions.defaults())) {
-            engine.writeIdentity(new StoreIdentity(Role.STORE, A, 0, 0));
+            engine.writeIdentity(new StoreIdentity(ProcessRole.STORE, A, 0, 0));
         }
         assertThatThrownBy(() ->
                         PlacementDriver.open(
                                 store, PlacementDriverOptions.defaults(), failure -> {}))
-                .isInstanceOf(DataFolderUnusableException.class)
+                .isInstanceOf(DataDirectoryUnusableException.class)
                 .hasMessageContaining("belongs to a store, not to a placement driver");
     }
 

@@ -3,6 +3,13 @@ package io.flaredb.server;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -13,24 +20,17 @@ import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.server.admission.RequestMemoryBudget;
-import io.flaredb.server.log.Applied;
-import io.flaredb.server.log.LogEntry;
-import io.flaredb.server.log.LogEntryCodec;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.Command;
-import io.flaredb.storage.Fate;
 import io.flaredb.storage.NotWritableException;
-import io.flaredb.storage.Outcome;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.RequestId;
-import io.flaredb.storage.Role;
-import io.flaredb.storage.StorageEngine;
-import io.flaredb.storage.StoreIdentity;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ProcessRole;
+import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.BindableService;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -106,12 +106,12 @@ public final class StoreNode implements AutoCloseable {
      *     corrupt
      */
     public static StoreNode open(Path dataDir, StoreOptions options, Consumer<Throwable> onFatal) {
-        StorageEngine engine = StorageEngine.open(dataDir, options.storage(), Role.STORE);
+        StorageEngine engine = StorageEngine.open(dataDir, options.storage(), ProcessRole.STORE);
         try {
             StoreIdentity identity =
                     engine.identity()
-                            .orElseGet(
-                                    () -> new StoreIdentity(Role.STORE, UUID.randomUUID(), 0, 0));
+                            .orElseGet(() ->
+                                    new StoreIdentity(ProcessRole.STORE, UUID.randomUUID(), 0, 0));
             if (engine.identity().isEmpty()) {
                 // Before the first registration, so that a repeat of it after a crash is one.
                 engine.writeIdentity(identity);
@@ -147,7 +147,7 @@ public final class StoreNode implements AutoCloseable {
                                 .build());
         StoreIdentity member =
                 new StoreIdentity(
-                        Role.STORE,
+                        ProcessRole.STORE,
                         known.uuid(),
                         registered.getClusterId(),
                         registered.getStoreId());
@@ -301,10 +301,10 @@ public final class StoreNode implements AutoCloseable {
      *     with {@code IllegalArgumentException} if it can never have one, and with {@link
      *     io.flaredb.raft.RaftOutcomeUnknownException} or anything else if its fate is unknown
      */
-    public CompletableFuture<Outcome> propose(RegionPeer region, Command command) {
+    public CompletableFuture<CommandResult> propose(RegionPeer region, Command command) {
         return write(region, command, null, AT_ONCE)
                 .thenApply(fate -> {
-                    if (fate instanceof Fate.First(Outcome outcome)) {
+                    if (fate instanceof DedupResult.Applied(CommandResult outcome)) {
                         return outcome;
                     }
                     throw new IllegalStateException("a write without an id came to " + fate);
@@ -317,16 +317,16 @@ public final class StoreNode implements AutoCloseable {
      * @param id null: it is new
      * @param soon runs tasks when what came together with this has been seen, so that it can share
      *     an entry of the log; may run them at once
-     * @return {@link Fate.First} or {@link Fate.Repeat}; fails also with a {@link RegionException}
-     *     of SessionExpired
+     * @return {@link DedupResult.Applied} or {@link DedupResult.Duplicate}; fails also with a
+     *     {@link RegionException} of SessionExpired
      */
-    public CompletableFuture<Fate> write(
-            RegionPeer region, Command command, @Nullable RequestId id, Executor soon) {
+    public CompletableFuture<DedupResult> write(
+            RegionPeer region, Command command, @Nullable ClientRequestId id, Executor soon) {
         return log(
                 region,
                 id == null
-                        ? new LogEntry.Write(command)
-                        : new LogEntry.Numbered(id, System.currentTimeMillis(), command),
+                        ? new RaftCommand.Write(command)
+                        : new RaftCommand.IdempotentWrite(id, System.currentTimeMillis(), command),
                 soon);
     }
 
@@ -334,34 +334,35 @@ public final class StoreNode implements AutoCloseable {
      * Finds out what became of a write, and if it has not happened makes sure that it never will.
      * Also where the disk is too full for writes, as long as half of what is set aside is left.
      *
-     * @return {@link Fate.Repeat} or {@link Fate.NeverDone}; fails as {@link #write}
+     * @return {@link DedupResult.Duplicate} or {@link DedupResult.Fenced}; fails as {@link #write}
      */
-    public CompletableFuture<Fate> settle(RegionPeer region, RequestId id) {
-        return log(region, new LogEntry.Settle(id, System.currentTimeMillis()), AT_ONCE);
+    public CompletableFuture<DedupResult> settle(RegionPeer region, ClientRequestId id) {
+        return log(region, new RaftCommand.ResolveWrite(id, System.currentTimeMillis()), AT_ONCE);
     }
 
-    private CompletableFuture<Fate> log(RegionPeer region, LogEntry.OfClient entry, Executor soon) {
+    private CompletableFuture<DedupResult> log(
+            RegionPeer region, RaftCommand.ClientCommand entry, Executor soon) {
         try {
-            if (!(entry instanceof LogEntry.Settle) || !engine.replicas().isOnReserve()) {
+            if (!(entry instanceof RaftCommand.ResolveWrite) || !engine.replicas().isOnReserve()) {
                 engine.replicas().refuseIfFull();
             }
         } catch (NotWritableException e) {
             return CompletableFuture.failedFuture(e);
         }
-        int bytes = LogEntryCodec.sizeOf(entry);
+        int bytes = RaftCommandCodec.sizeOf(entry);
         if (!backlog.enter(bytes)) {
             return CompletableFuture.failedFuture(RegionErrors.serverIsBusy());
         }
         return region.propose(entry, soon, () -> backlog.leave(bytes), StoreNode::fate);
     }
 
-    private static Fate fate(Applied applied) {
+    private static DedupResult fate(ApplyResult applied) {
         return switch (applied) {
-            case Applied.Ended(Fate.Forgotten(long rememberedFromMillis)) ->
+            case ApplyResult.Completed(DedupResult.Expired(long rememberedFromMillis)) ->
                     throw RegionErrors.sessionExpired(rememberedFromMillis);
-            case Applied.Ended(Fate fate) -> fate;
-            case Applied.Refused(String why) -> throw new IllegalArgumentException(why);
-            case Applied.Several _, Applied.Done _ ->
+            case ApplyResult.Completed(DedupResult fate) -> fate;
+            case ApplyResult.Rejected(String why) -> throw new IllegalArgumentException(why);
+            case ApplyResult.Batch _, ApplyResult.Done _ ->
                     throw new IllegalStateException("a write came to " + applied);
         };
     }

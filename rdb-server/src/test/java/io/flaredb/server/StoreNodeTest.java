@@ -6,6 +6,8 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError.KindCase;
 import io.flaredb.proto.meta.Peer;
@@ -15,9 +17,7 @@ import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.ChangeRefusedException;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.Command;
-import io.flaredb.storage.DataFolderInUseException;
-import io.flaredb.storage.Outcome;
+import io.flaredb.storage.DataDirectoryInUseException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -155,12 +155,12 @@ class StoreNodeTest {
         try (StoreNode node = open()) {
             start(node);
             RegionPeer region = node.regionOf(Bytes.utf8("k"));
-            Outcome written =
+            CommandResult written =
                     node.propose(
                                     region,
                                     new Command.CompareAndSwap(Bytes.utf8("k"), 0, Bytes.utf8("v")))
                             .get(30, TimeUnit.SECONDS);
-            assertThat(written).isEqualTo(new Outcome.Swapped(1));
+            assertThat(written).isEqualTo(new CommandResult.Swapped(1));
             await().atMost(Duration.ofSeconds(30))
                     .until(() ->
                             placement.regionHeartbeats.stream()
@@ -338,7 +338,7 @@ class StoreNodeTest {
     void aFolderInUseIsRefusedByName() {
         try (StoreNode _ = open()) {
             assertThatThrownBy(this::open)
-                    .isInstanceOf(DataFolderInUseException.class)
+                    .isInstanceOf(DataDirectoryInUseException.class)
                     .hasMessageContaining(dataDir.toString());
         }
     }

@@ -9,7 +9,7 @@ import java.util.List;
  * @param keysDone how many of the keys, from the first, this page answers; at least 1 of a batch
  *     that has any
  */
-public record BatchPage(List<KeyValue> entries, int keysDone) {
+public record BatchPage(List<RawEntry> entries, int keysDone) {
     public BatchPage {
         entries = List.copyOf(entries);
     }

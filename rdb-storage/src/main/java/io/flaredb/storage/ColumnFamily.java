@@ -1,17 +1,20 @@
 package io.flaredb.storage;
 
+import io.flaredb.kv.session.SessionKeys;
+import io.flaredb.storage.cas.CasRecord;
+import io.flaredb.storage.meta.StateKey;
 import java.nio.charset.StandardCharsets;
 import org.jspecify.annotations.Nullable;
 
 /** The column families of a store. */
-enum ColumnFamily {
+public enum ColumnFamily {
     /** Raw records: user key to value. RocksDB insists on the name. */
     RAW("default"),
     /** Compare-and-swap records: user key to {@link CasRecord}. */
     CAS("cas"),
     /** {@link StateKey} to what the kind says. */
     RAFT_STATE("raft_state"),
-    /** {@link RequestKey}: how numbered writes ended. */
+    /** {@link SessionKeys}: how numbered writes ended. */
     REQUESTS("requests");
 
     private final String familyName;
@@ -21,19 +24,19 @@ enum ColumnFamily {
     }
 
     /** Whether it holds what clients write, of which single records are read often. */
-    boolean isOfClients() {
+    public boolean isKeyedByUserKey() {
         return this == RAW || this == CAS;
     }
 
-    String familyName() {
+    public String familyName() {
         return familyName;
     }
 
-    byte[] nameBytes() {
+    public byte[] nameBytes() {
         return familyName.getBytes(StandardCharsets.UTF_8);
     }
 
-    static @Nullable ColumnFamily named(String name) {
+    public static @Nullable ColumnFamily named(String name) {
         for (ColumnFamily family : values()) {
             if (family.familyName.equals(name)) {
                 return family;

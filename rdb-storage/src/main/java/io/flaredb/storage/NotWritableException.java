@@ -7,7 +7,7 @@ import org.jspecify.annotations.Nullable;
  * be written yet. The message says why. Worth trying again: writes resume without a restart.
  */
 public final class NotWritableException extends StorageException {
-    NotWritableException(String message, @Nullable Throwable cause) {
+    public NotWritableException(String message, @Nullable Throwable cause) {
         super(message, cause);
     }
 }

@@ -4,9 +4,9 @@ import org.jspecify.annotations.Nullable;
 
 /** What can go wrong with a data folder and the disk under it. The message names the folder. */
 public abstract sealed class StorageException extends RuntimeException
-        permits CorruptionException,
-                DataFolderInUseException,
-                DataFolderUnusableException,
+        permits DataCorruptionException,
+                DataDirectoryInUseException,
+                DataDirectoryUnusableException,
                 NoMemoryException,
                 NotWritableException,
                 ReadFailedException,

@@ -1,6 +1,7 @@
 package io.flaredb.storage;
 
 import com.sun.management.OperatingSystemMXBean;
+import io.flaredb.storage.buffer.WriteBuffer;
 import java.lang.management.ManagementFactory;
 
 /**
@@ -59,8 +60,8 @@ public record StorageOptions(long blockCacheBytes, long recordCacheBytes, long w
                 Math.max(MIB, (long) (usual.writeBufferBytes * share)));
     }
 
-    /** From how many bytes on {@link PendingRecords} go to RocksDB. */
-    long pendingBytes(long heapBytes) {
+    /** From how many bytes on {@link WriteBuffer} go to RocksDB. */
+    public long pendingBytes(long heapBytes) {
         return Math.min(
                 writeBufferBytes / PENDING_SHARE,
                 Math.min(heapBytes / PENDING_HEAP_SHARE, MOST_PENDING_BYTES));

@@ -1,13 +1,9 @@
 /**
- * The storage engine: raw and compare-and-swap records, atomic batches, and what a store must
- * remember about itself and its regions, on one RocksDB per data folder; beside it the regions'
- * logs in files of their own, with the terms and votes of their replicas.
+ * Types shared by all packages of the storage engine: column families, options, read results and
+ * exceptions. The entry point is {@code io.flaredb.storage.engine.StorageEngine}.
  *
- * <p>It knows neither gRPC nor Raft, and no RocksDB type leaves the package. Reads come from any
- * thread. A placement driver writes on one thread at a time, whoever holds the engine's writer
- * lock: from {@link io.flaredb.storage.StorageEngine#newBatch()} until the batch is closed. A store
- * writes through {@link io.flaredb.storage.Replicas}, several regions at a time, each on one
- * thread.
+ * <p>The storage engine does not depend on gRPC, on the Raft library or on the replicated state
+ * machine. The types in this package are safe to use from any thread.
  */
 @NullMarked
 package io.flaredb.storage;

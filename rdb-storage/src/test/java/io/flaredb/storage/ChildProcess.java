@@ -1,6 +1,8 @@
 package io.flaredb.storage;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Command;
+import io.flaredb.storage.engine.StorageEngine;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -14,7 +16,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * A process of its own that has a store open and writes to it until it is killed or nobody listens.
  */
-final class ChildProcess implements AutoCloseable {
+public final class ChildProcess implements AutoCloseable {
     private final Process process;
     private final BufferedReader answers;
 
@@ -30,7 +32,7 @@ final class ChildProcess implements AutoCloseable {
      *
      * @param temp where RocksDB unpacks its native library, which a killed process leaves behind
      */
-    static ChildProcess writingTo(Path dir, Path temp) throws IOException {
+    public static ChildProcess writingTo(Path dir, Path temp) throws IOException {
         return new ChildProcess(
                 new ProcessBuilder(
                                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
@@ -45,7 +47,7 @@ final class ChildProcess implements AutoCloseable {
     }
 
     /** The next number that was acknowledged; null: the process has ended. */
-    @Nullable Long acknowledged() {
+    public @Nullable Long acknowledged() {
         try {
             String line = answers.readLine();
             return line == null ? null : Long.valueOf(line);
@@ -55,7 +57,7 @@ final class ChildProcess implements AutoCloseable {
     }
 
     /** kill -9. What was acknowledged before can still be read. */
-    void kill() throws InterruptedException {
+    public void kill() throws InterruptedException {
         process.toHandle().destroyForcibly(); // Process's own would close its answers
         if (!process.waitFor(30, TimeUnit.SECONDS)) {
             throw new AssertionError("not dead 30 s after kill -9");

@@ -1,6 +1,10 @@
 package io.flaredb.storage;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.storage.datadir.StoredFamilies;
+import io.flaredb.storage.engine.StorageEngine;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -15,12 +19,12 @@ import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 
 /** An engine on a fresh folder, and short ways to use it. */
-abstract class EngineTest {
-    static final RegionId REGION = new RegionId(7);
-    static final StorageOptions SMALL = new StorageOptions(8 << 20, 1 << 20, 1 << 20);
+public abstract class EngineTest {
+    public static final RegionId REGION = new RegionId(7);
+    public static final StorageOptions SMALL = new StorageOptions(8 << 20, 1 << 20, 1 << 20);
 
-    @TempDir Path dir;
-    StorageEngine engine;
+    @TempDir public Path dir;
+    public StorageEngine engine;
 
     @BeforeEach
     void openEngine() {
@@ -32,7 +36,7 @@ abstract class EngineTest {
         engine.close();
     }
 
-    void reopen() {
+    public void reopen() {
         engine.close();
         engine = StorageEngine.open(dir, SMALL);
     }
@@ -41,12 +45,12 @@ abstract class EngineTest {
      * Moves the records of a closed store below level 0, where a table's index comes into memory
      * only when it is read.
      */
-    static void compact(Path dir) throws RocksDBException {
+    public static void compact(Path dir) throws RocksDBException {
         withRocks(dir, RocksDB::compactRange);
     }
 
     /** How many tables of a closed store are below level 0. */
-    static long tablesBelowLevel0(Path dir) throws RocksDBException {
+    public static long tablesBelowLevel0(Path dir) throws RocksDBException {
         AtomicLong count = new AtomicLong();
         withRocks(
                 dir,
@@ -79,24 +83,24 @@ abstract class EngineTest {
         }
     }
 
-    Outcome apply(Command command) {
+    public CommandResult apply(Command command) {
         return engine.apply(REGION, List.of(command)).get(0);
     }
 
-    Outcome put(String key, String value) {
+    public CommandResult put(String key, String value) {
         return apply(new Command.RawPut(Bytes.utf8(key), Bytes.utf8(value)));
     }
 
-    Outcome swap(String key, long expectedVersion, String value) {
+    public CommandResult swap(String key, long expectedVersion, String value) {
         return apply(
                 new Command.CompareAndSwap(Bytes.utf8(key), expectedVersion, Bytes.utf8(value)));
     }
 
-    Outcome swapOut(String key, long expectedVersion) {
+    public CommandResult swapOut(String key, long expectedVersion) {
         return apply(new Command.CompareAndDelete(Bytes.utf8(key), expectedVersion));
     }
 
-    static Outcome conflict(long version, String value) {
-        return new Outcome.Conflict(version, Bytes.utf8(value));
+    public static CommandResult conflict(long version, String value) {
+        return new CommandResult.Conflict(version, Bytes.utf8(value));
     }
 }

@@ -1,6 +1,9 @@
 package io.flaredb.storage;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.storage.cache.RowCache;
+import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.storage.rocks.RocksStore;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -17,13 +20,13 @@ import org.rocksdb.RocksIterator;
 import org.rocksdb.WriteBatch;
 
 /** A closed store's RocksDB, changed behind the engine's back. */
-final class RawStore {
+public final class RawStore {
     private RawStore() {}
 
-    static void put(Path dir, ColumnFamily family, Bytes key, byte[] value) {
-        try (DataFolder folder = DataFolder.hold(dir);
-                Database database =
-                        Database.open(folder, StorageOptions.defaults(), new RecordCache(0));
+    public static void put(Path dir, ColumnFamily family, Bytes key, byte[] value) {
+        try (DataDirectory folder = DataDirectory.hold(dir);
+                RocksStore database =
+                        RocksStore.open(folder, StorageOptions.defaults(), new RowCache(0));
                 WriteBatch batch = new WriteBatch()) {
             batch.put(database.handle(family), key.unsafeArray(), value);
             database.write(batch);
@@ -32,20 +35,20 @@ final class RawStore {
         }
     }
 
-    static byte @Nullable [] get(Path dir, ColumnFamily family, Bytes key) {
-        try (DataFolder folder = DataFolder.hold(dir);
-                Database database =
-                        Database.open(folder, StorageOptions.defaults(), new RecordCache(0))) {
+    public static byte @Nullable [] get(Path dir, ColumnFamily family, Bytes key) {
+        try (DataDirectory folder = DataDirectory.hold(dir);
+                RocksStore database =
+                        RocksStore.open(folder, StorageOptions.defaults(), new RowCache(0))) {
             return database.get(family, key.unsafeArray());
         }
     }
 
     /** All keys of a column family in order. */
-    static List<byte[]> keys(Path dir, ColumnFamily family) {
+    public static List<byte[]> keys(Path dir, ColumnFamily family) {
         List<byte[]> keys = new ArrayList<>();
-        try (DataFolder folder = DataFolder.hold(dir);
-                Database database =
-                        Database.open(folder, StorageOptions.defaults(), new RecordCache(0));
+        try (DataDirectory folder = DataDirectory.hold(dir);
+                RocksStore database =
+                        RocksStore.open(folder, StorageOptions.defaults(), new RowCache(0));
                 ReadOptions options = new ReadOptions();
                 RocksIterator records = database.iterator(family, options)) {
             for (records.seekToFirst(); records.isValid(); records.next()) {
@@ -56,7 +59,7 @@ final class RawStore {
         return keys;
     }
 
-    static void addFamily(Path dir, String name) {
+    public static void addFamily(Path dir, String name) {
         change(
                 dir,
                 (rocks, handles) -> {
@@ -65,7 +68,7 @@ final class RawStore {
                 });
     }
 
-    static void dropFamily(Path dir, ColumnFamily family) {
+    public static void dropFamily(Path dir, ColumnFamily family) {
         change(
                 dir,
                 (rocks, handles) -> {

@@ -1,6 +1,6 @@
 package io.flaredb.it.cluster;
 
-import io.flaredb.storage.CrashPoint;
+import io.flaredb.storage.FailPoint;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -29,15 +29,14 @@ final class CrashPlan {
     /**
      * Returns a random subset of the points, up to the configured limit, in their original order.
      */
-    List<CrashPoint> sample(List<CrashPoint> points) {
-        List<CrashPoint> shuffled = new ArrayList<>(points);
+    List<FailPoint> sample(List<FailPoint> points) {
+        List<FailPoint> shuffled = new ArrayList<>(points);
         Collections.shuffle(shuffled, random);
-        List<CrashPoint> chosen =
-                shuffled.subList(0, Math.min(MAX_POINTS_PER_GROUP, points.size()));
+        List<FailPoint> chosen = shuffled.subList(0, Math.min(MAX_POINTS_PER_GROUP, points.size()));
         return points.stream().filter(chosen::contains).toList();
     }
 
-    int occurrence(CrashPoint point) {
+    int occurrence(FailPoint point) {
         return switch (point) {
             case LOG_APPENDING, LOG_APPENDED, APPLYING, APPLIED, ANSWERING ->
                     1 + random.nextInt(MAX_WRITE_PATH_OCCURRENCE);

@@ -7,7 +7,7 @@ import io.flaredb.client.Cluster;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.it.load.Load;
-import io.flaredb.storage.CrashPoint;
+import io.flaredb.storage.FailPoint;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.EnumSet;
@@ -28,51 +28,51 @@ class CrashPointIT {
     private static final Duration CONF_CHANGE_TIMEOUT = Duration.ofSeconds(60);
 
     /** The crash points that a server reaches while it serves writes. */
-    private static final List<CrashPoint> SERVING =
+    private static final List<FailPoint> SERVING =
             List.of(
-                    CrashPoint.LOG_APPENDING,
-                    CrashPoint.LOG_APPENDED,
-                    CrashPoint.APPLYING,
-                    CrashPoint.APPLIED,
-                    CrashPoint.ANSWERING,
-                    CrashPoint.FLUSHING,
-                    CrashPoint.FLUSHED,
-                    CrashPoint.SNAPSHOT_NOTED,
-                    CrashPoint.LOG_CUTTING,
-                    CrashPoint.LOG_CUT);
+                    FailPoint.LOG_APPENDING,
+                    FailPoint.LOG_APPENDED,
+                    FailPoint.APPLYING,
+                    FailPoint.APPLIED,
+                    FailPoint.ANSWERING,
+                    FailPoint.FLUSHING,
+                    FailPoint.FLUSHED,
+                    FailPoint.SNAPSHOT_NOTED,
+                    FailPoint.LOG_CUTTING,
+                    FailPoint.LOG_CUT);
 
     /** The crash points that a server reaches only during log compaction. */
-    private static final Set<CrashPoint> COMPACTING =
-            EnumSet.range(CrashPoint.FLUSHING, CrashPoint.LOG_CUT);
+    private static final Set<FailPoint> COMPACTING =
+            EnumSet.range(FailPoint.FLUSHING, FailPoint.LOG_CUT);
 
-    private static final List<CrashPoint> SENDING =
-            List.of(CrashPoint.EXPORTING, CrashPoint.HALF_SENT);
+    private static final List<FailPoint> SENDING =
+            List.of(FailPoint.EXPORTING, FailPoint.HALF_SENT);
 
     /**
      * The crash points of a snapshot install, except INSTALL_FETCHED, which every run tests first.
      * After the last point, the replica is complete and needs no further snapshot.
      */
-    private static final List<CrashPoint> INSTALLING =
+    private static final List<FailPoint> INSTALLING =
             List.of(
-                    CrashPoint.RECEIVING,
-                    CrashPoint.INSTALL_MARKED,
-                    CrashPoint.INSTALL_CLEARED,
-                    CrashPoint.INSTALL_HALF_INGESTED,
-                    CrashPoint.INSTALL_INGESTED,
-                    CrashPoint.INSTALL_COMMITTED,
-                    CrashPoint.INSTALL_FLUSHED,
-                    CrashPoint.INSTALLED);
+                    FailPoint.RECEIVING,
+                    FailPoint.INSTALL_MARKED,
+                    FailPoint.INSTALL_CLEARED,
+                    FailPoint.INSTALL_HALF_INGESTED,
+                    FailPoint.INSTALL_INGESTED,
+                    FailPoint.INSTALL_COMMITTED,
+                    FailPoint.INSTALL_FLUSHED,
+                    FailPoint.INSTALLED);
 
     /** The crash points of replica removal. After the last point, the replica no longer exists. */
-    private static final List<CrashPoint> REMOVING =
+    private static final List<FailPoint> REMOVING =
             List.of(
-                    CrashPoint.DESTROY_MARKED,
-                    CrashPoint.DESTROY_CLEARED,
-                    CrashPoint.DESTROY_FLUSHED,
-                    CrashPoint.DESTROY_LOG_RESET,
-                    CrashPoint.DESTROYED);
+                    FailPoint.DESTROY_MARKED,
+                    FailPoint.DESTROY_CLEARED,
+                    FailPoint.DESTROY_FLUSHED,
+                    FailPoint.DESTROY_LOG_RESET,
+                    FailPoint.DESTROYED);
 
-    private static final List<CrashPoint> ADDING = List.of(CrashPoint.CREATING, CrashPoint.CREATED);
+    private static final List<FailPoint> ADDING = List.of(FailPoint.CREATING, FailPoint.CREATED);
 
     @TempDir Path directory;
 
@@ -88,7 +88,7 @@ class CrashPointIT {
                 load.awaitWrites(100);
                 load.pause();
                 cluster.kill(0);
-                for (CrashPoint point : plan.sample(SERVING)) {
+                for (FailPoint point : plan.sample(SERVING)) {
                     crashServing(cluster, db, load, point);
                     assertThat(load.report().violations()).as(point + " in " + cluster).isEmpty();
                 }
@@ -101,7 +101,7 @@ class CrashPointIT {
     }
 
     /** The load must be paused and the server stopped on entry. The same holds on return. */
-    private void crashServing(ReplicatedCluster cluster, FlareDb db, Load load, CrashPoint point)
+    private void crashServing(ReplicatedCluster cluster, FlareDb db, Load load, FailPoint point)
             throws Exception {
         int occurrence = plan.occurrence(point);
         plan.log(point + " " + occurrence);
@@ -152,7 +152,7 @@ class CrashPointIT {
         int lagging = (ReplicaInspector.leader(cluster, db, Bytes.EMPTY) + 1) % SERVERS;
         int sender = (lagging + 1) % SERVERS;
         long region = ReplicaInspector.regionOf(db, Bytes.EMPTY).id();
-        CrashPoint sending = SENDING.get(Math.floorMod(plan.nextSeed(), SENDING.size()));
+        FailPoint sending = SENDING.get(Math.floorMod(plan.nextSeed(), SENDING.size()));
         plan.log(sending.toString());
         cluster.kill(sender);
         cluster.startArmed(sender, sending, 1);
@@ -164,11 +164,11 @@ class CrashPointIT {
 
         // The receiver reaches this point only after a complete transfer, so the sender crashes
         // first.
-        cluster.startArmed(lagging, CrashPoint.INSTALL_FETCHED, 1);
+        cluster.startArmed(lagging, FailPoint.INSTALL_FETCHED, 1);
         cluster.awaitCrash(sender);
         cluster.start(sender);
         cluster.awaitCrash(lagging);
-        for (CrashPoint point : plan.sample(INSTALLING)) {
+        for (FailPoint point : plan.sample(INSTALLING)) {
             int occurrence = plan.occurrence(point);
             plan.log(point + " " + occurrence);
             cluster.startArmed(lagging, point, occurrence);
@@ -184,8 +184,8 @@ class CrashPointIT {
         long region = ReplicaInspector.regionOf(db, Bytes.EMPTY).id();
         long store = cluster.storeId(leaving);
         cluster.kill(leaving);
-        List<CrashPoint> points = plan.sample(REMOVING);
-        for (CrashPoint point : points) {
+        List<FailPoint> points = plan.sample(REMOVING);
+        for (FailPoint point : points) {
             plan.log(point.toString());
             cluster.startArmed(leaving, point, 1);
             if (point == points.getFirst()) {
@@ -200,7 +200,7 @@ class CrashPointIT {
     private void crashAdding(ReplicatedCluster cluster, FlareDb db, int joining) {
         long region = ReplicaInspector.regionOf(db, Bytes.EMPTY).id();
         long store = cluster.storeId(joining);
-        for (CrashPoint point : plan.sample(ADDING)) {
+        for (FailPoint point : plan.sample(ADDING)) {
             plan.log(point.toString());
             cluster.kill(joining);
             cluster.startArmed(joining, point, 1);

@@ -6,7 +6,7 @@ import io.flaredb.it.process.Cli;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.NodeSpec;
-import io.flaredb.storage.CrashPoint;
+import io.flaredb.storage.FailPoint;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -141,7 +141,7 @@ public final class ReplicatedCluster implements AutoCloseable {
      * Starts a server that crashes when it reaches {@code point} for the {@code occurrence}th time,
      * and waits until it is ready or has exited. Call {@link #awaitCrash} afterwards.
      */
-    void startArmed(int index, CrashPoint point, int occurrence) {
+    void startArmed(int index, FailPoint point, int occurrence) {
         Server server = servers.get(index);
         server.process = server.spec.with(armed(point, occurrence)).start(arguments);
         if (server.running().awaitReadyOrExit()) {
@@ -149,8 +149,8 @@ public final class ReplicatedCluster implements AutoCloseable {
         }
     }
 
-    private static Map<String, String> armed(CrashPoint point, int occurrence) {
-        return Map.of(NodeSpec.JAVA_OPTS, "-D" + CrashPoint.PROPERTY + "=" + point.at(occurrence));
+    private static Map<String, String> armed(FailPoint point, int occurrence) {
+        return Map.of(NodeSpec.JAVA_OPTS, "-D" + FailPoint.PROPERTY + "=" + point.at(occurrence));
     }
 
     /**
@@ -160,7 +160,7 @@ public final class ReplicatedCluster implements AutoCloseable {
      */
     void awaitCrash(int index) {
         ProcessResult finished = awaitExit(index);
-        if (finished.exitCode() != CrashPoint.EXIT_CODE) {
+        if (finished.exitCode() != FailPoint.EXIT_CODE) {
             throw new AssertionError(
                     "the server exited without reaching a crash point: " + finished);
         }

@@ -11,7 +11,7 @@ import io.flaredb.shaded.jraft.option.RaftOptions;
 import io.flaredb.shaded.jraft.storage.LogStorage;
 import io.flaredb.shaded.jraft.storage.RaftMetaStorage;
 import io.flaredb.shaded.jraft.storage.SnapshotStorage;
-import io.flaredb.storage.RaftLog;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.util.function.Consumer;
 
 /** Gives the library the storage of one group. */

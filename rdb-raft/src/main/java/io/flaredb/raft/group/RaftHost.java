@@ -24,10 +24,10 @@ import io.flaredb.shaded.jraft.NodeManager;
 import io.flaredb.shaded.jraft.RaftServiceFactory;
 import io.flaredb.shaded.jraft.entity.PeerId;
 import io.flaredb.shaded.jraft.option.ReadOnlyOption;
-import io.flaredb.storage.DataFolderInUseException;
-import io.flaredb.storage.RaftLog;
+import io.flaredb.storage.DataDirectoryInUseException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.raftlog.RaftLog;
 import io.grpc.BindableService;
 import java.util.ArrayList;
 import java.util.List;
@@ -117,7 +117,7 @@ public final class RaftHost implements AutoCloseable {
      * @param initial the members of a group that is new; {@link RaftConfiguration#UNKNOWN} for a
      *     replica that is added to one. Ignored if the replica has a log already
      * @throws IllegalStateException if the region runs here already, or the library refuses
-     * @throws DataFolderInUseException if this very replica runs in this process, of a copied
+     * @throws DataDirectoryInUseException if this very replica runs in this process, of a copied
      *     folder: the library knows replicas by their names
      */
     public <R> RaftGroup<R> start(
@@ -169,7 +169,7 @@ public final class RaftHost implements AutoCloseable {
         PeerId self = PeerIdCodec.of(group.self());
         if (NodeManager.getInstance().get(name, self) != null) {
             groups.remove(group.region(), group);
-            throw new DataFolderInUseException(
+            throw new DataDirectoryInUseException(
                     "replica %s of region %s runs in this process already: a copy of its data folder is open"
                             .formatted(group.self(), group.region()),
                     null);

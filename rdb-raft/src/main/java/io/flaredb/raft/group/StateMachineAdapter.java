@@ -17,10 +17,10 @@ import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.error.RaftException;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotReader;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotWriter;
-import io.flaredb.storage.CorruptionException;
-import io.flaredb.storage.CrashPoint;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -117,13 +117,13 @@ final class StateMachineAdapter<R> implements StateMachine {
         try {
             long first = run.getFirst().index();
             if (Long.compareUnsigned(first, engine.appliedIndex(region)) <= 0) { // and proposed now
-                throw new CorruptionException(
+                throw new DataCorruptionException(
                         "the log of region %s is damaged: it has lost its end, from entry %s on"
                                 .formatted(region, Long.toUnsignedString(first)),
                         null);
             }
             List<R> results = machine.apply(List.copyOf(run));
-            CrashPoint.ANSWERING.reached();
+            FailPoint.ANSWERING.reached();
             if (results.size() != run.size()) {
                 throw new IllegalStateException(
                         run.size() + " entries came to " + results.size() + " results");

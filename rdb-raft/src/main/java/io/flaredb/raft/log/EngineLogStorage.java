@@ -12,7 +12,7 @@ import io.flaredb.shaded.jraft.entity.codec.v2.V2Decoder;
 import io.flaredb.shaded.jraft.entity.codec.v2.V2Encoder;
 import io.flaredb.shaded.jraft.option.LogStorageOptions;
 import io.flaredb.shaded.jraft.storage.LogStorage;
-import io.flaredb.storage.RaftLog;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;

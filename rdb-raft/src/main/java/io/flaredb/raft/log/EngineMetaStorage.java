@@ -7,8 +7,8 @@ import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.error.RaftException;
 import io.flaredb.shaded.jraft.option.RaftMetaStorageOptions;
 import io.flaredb.shaded.jraft.storage.RaftMetaStorage;
-import io.flaredb.storage.HardState;
-import io.flaredb.storage.RaftLog;
+import io.flaredb.storage.raftlog.HardState;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 

@@ -9,8 +9,8 @@ import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
 import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotReader;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotWriter;
-import io.flaredb.storage.CorruptionException;
-import io.flaredb.storage.RaftLog;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.io.IOException;
 import java.util.Base64;
 import java.util.Set;
@@ -43,7 +43,7 @@ final class MetadataSnapshot {
         try {
             return SnapshotMeta.parseFrom(noted);
         } catch (InvalidProtocolBufferException e) {
-            throw new CorruptionException("a region's snapshot is unreadable", e);
+            throw new DataCorruptionException("a region's snapshot is unreadable", e);
         }
     }
 

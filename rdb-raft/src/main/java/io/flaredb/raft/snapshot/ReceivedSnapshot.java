@@ -2,8 +2,8 @@ package io.flaredb.raft.snapshot;
 
 import io.flaredb.raft.StateMachine;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.RegionTables;
-import io.flaredb.storage.Replicas;
+import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.io.IOException;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
@@ -16,11 +16,12 @@ final class ReceivedSnapshot extends MetadataSnapshot.Reader {
     private static final Logger LOG = LoggerFactory.getLogger(ReceivedSnapshot.class);
 
     private final MetadataSnapshot.At at;
-    private final RegionTables tables;
+    private final SnapshotFiles tables;
     private final byte[] description;
     private final Path folder;
 
-    ReceivedSnapshot(MetadataSnapshot.At at, RegionTables tables, byte[] description, Path folder) {
+    ReceivedSnapshot(
+            MetadataSnapshot.At at, SnapshotFiles tables, byte[] description, Path folder) {
         super(at);
         this.at = at;
         this.tables = tables;
@@ -33,7 +34,7 @@ final class ReceivedSnapshot extends MetadataSnapshot.Reader {
     }
 
     /** Replaces the region's records. If it is cut short, the engine knows. */
-    void install(Replicas replicas, RegionId region, StateMachine<?> machine) {
+    void install(ReplicaStorage replicas, RegionId region, StateMachine<?> machine) {
         replicas.install(
                 region,
                 machine.range(),

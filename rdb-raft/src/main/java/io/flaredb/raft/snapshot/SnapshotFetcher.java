@@ -10,7 +10,7 @@ import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
 import io.flaredb.shaded.jraft.error.RemotingException;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.Replicas;
+import io.flaredb.storage.engine.ReplicaStorage;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -27,7 +27,7 @@ public final class SnapshotFetcher implements AutoCloseable {
     private final RegionId region;
     private final RaftPeer self;
     private final RaftOptions options;
-    private final Replicas replicas;
+    private final ReplicaStorage replicas;
     private final ConnectionPool links;
 
     // Guarded by this.
@@ -39,7 +39,7 @@ public final class SnapshotFetcher implements AutoCloseable {
             RegionId region,
             RaftPeer self,
             RaftOptions options,
-            Replicas replicas,
+            ReplicaStorage replicas,
             ConnectionPool links) {
         this.region = region;
         this.self = self;

@@ -4,9 +4,9 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
-import io.flaredb.storage.RaftLog;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.Replicas;
+import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.util.LinkedHashSet;
 import java.util.Set;
 import java.util.concurrent.CountDownLatch;
@@ -30,7 +30,7 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
     private static final long RETRY_MILLIS = 500;
 
     private final RegionId region;
-    private final Replicas replicas;
+    private final ReplicaStorage replicas;
     private final SnapshotFetcher fetch;
     private final StateMachine<?> machine;
     private final Runnable then;
@@ -45,7 +45,7 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
      */
     public SnapshotInstallRecovery(
             RegionId region,
-            Replicas replicas,
+            ReplicaStorage replicas,
             SnapshotFetcher fetch,
             StateMachine<?> machine,
             Runnable then,

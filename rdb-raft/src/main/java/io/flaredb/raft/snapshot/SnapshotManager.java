@@ -12,9 +12,9 @@ import io.flaredb.shaded.jraft.storage.SnapshotThrottle;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotCopier;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotReader;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotWriter;
-import io.flaredb.storage.RaftLog;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.Replicas;
+import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -46,7 +46,7 @@ public final class SnapshotManager implements SnapshotStorage {
 
     private final RegionId region;
     private final RaftLog log;
-    private final Replicas replicas;
+    private final ReplicaStorage replicas;
     private final RaftOptions options;
     private final SnapshotFetcher fetch;
     private final LogCompactionScheduler jointCuts;
@@ -64,7 +64,7 @@ public final class SnapshotManager implements SnapshotStorage {
      */
     public SnapshotManager(
             RegionId region,
-            Replicas replicas,
+            ReplicaStorage replicas,
             RaftOptions options,
             SnapshotFetcher fetch,
             LogCompactionScheduler jointCuts,

@@ -10,8 +10,8 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
 import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotCopier;
-import io.flaredb.storage.CrashPoint;
-import io.flaredb.storage.RegionTables;
+import io.flaredb.storage.FailPoint;
+import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.grpc.stub.ClientCallStreamObserver;
 import io.grpc.stub.ClientResponseObserver;
 import java.io.IOException;
@@ -239,7 +239,7 @@ final class SnapshotReceiver extends SnapshotCopier
         byte[] noted = begin.getSnapshot().toByteArray();
         return new ReceivedSnapshot(
                 new MetadataSnapshot.At(from, meta == null ? MetadataSnapshot.parse(noted) : meta),
-                new RegionTables(
+                new SnapshotFiles(
                         begin.getAppliedIndex(),
                         begin.getVersionFloor(),
                         files.getOrDefault(TableKind.TABLE_KIND_RAW, List.of()),
@@ -278,7 +278,7 @@ final class SnapshotReceiver extends SnapshotCopier
         while (data.hasRemaining()) {
             file.write(data);
         }
-        CrashPoint.RECEIVING.reached();
+        FailPoint.RECEIVING.reached();
     }
 
     private void closeFile() throws IOException {

@@ -11,11 +11,11 @@ import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.transport.SnapshotSource;
 import io.flaredb.rpc.LogRateLimiter;
-import io.flaredb.storage.CorruptionException;
-import io.flaredb.storage.CrashPoint;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.RegionTables;
-import io.flaredb.storage.Replicas;
+import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import java.io.IOException;
@@ -56,7 +56,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
     private static final Duration STALL_LIMIT = Duration.ofSeconds(30);
 
     private final RaftOptions options;
-    private final Replicas replicas;
+    private final ReplicaStorage replicas;
     private final Groups groups;
     private final Consumer<Throwable> onFatal;
     private final Duration stallLimit;
@@ -76,13 +76,16 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
      * @param onFatal told of damaged records
      */
     public SnapshotSender(
-            RaftOptions options, Replicas replicas, Groups groups, Consumer<Throwable> onFatal) {
+            RaftOptions options,
+            ReplicaStorage replicas,
+            Groups groups,
+            Consumer<Throwable> onFatal) {
         this(options, replicas, groups, onFatal, STALL_LIMIT);
     }
 
     SnapshotSender(
             RaftOptions options,
-            Replicas replicas,
+            ReplicaStorage replicas,
             Groups groups,
             Consumer<Throwable> onFatal,
             Duration stallLimit) {
@@ -141,7 +144,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             send(request, receiver);
         } catch (InterruptedException e) {
             receiver.fail(Status.UNAVAILABLE.withDescription("this store is stopping"));
-        } catch (CorruptionException e) { // it must not go on leading with it
+        } catch (DataCorruptionException e) { // it must not go on leading with it
             receiver.fail(Status.DATA_LOSS.withDescription(e.getMessage()));
             onFatal.accept(e);
         } catch (IOException | RuntimeException | Error e) {
@@ -169,7 +172,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
         }
         Path folder = replicas.staging("out-" + exports.incrementAndGet());
         try {
-            RegionTables tables =
+            SnapshotFiles tables =
                     replicas.export(region, group.machine().range(), folder, receiver::isGone);
             if (groups.find(region, self) != group) { // else its records were all there
                 receiver.fail(Status.NOT_FOUND.withDescription("the replica was removed"));
@@ -188,7 +191,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                                                             group.machine().describe())))
                             .build());
             receiver.sendFiles(TableKind.TABLE_KIND_RAW, tables.raw());
-            CrashPoint.HALF_SENT.reached();
+            FailPoint.HALF_SENT.reached();
             receiver.sendFiles(TableKind.TABLE_KIND_CAS, tables.cas());
             receiver.sendFiles(TableKind.TABLE_KIND_REQUESTS, tables.requests());
             receiver.finish();

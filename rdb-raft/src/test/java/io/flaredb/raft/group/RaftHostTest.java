@@ -3,9 +3,9 @@ package io.flaredb.raft.group;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.raft.testing.TestStore;
-import io.flaredb.storage.RaftLog;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;

@@ -9,8 +9,8 @@ import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.testing.PutMachine;
 import io.flaredb.raft.testing.TestCluster;
-import io.flaredb.storage.CorruptionException;
-import io.flaredb.storage.RaftLog;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Queue;
@@ -158,7 +158,7 @@ class SingleReplicaTest {
         await().atMost(TestCluster.DEADLINE)
                 .until(() ->
                         cluster.store(1).fatal.stream()
-                                .anyMatch(CorruptionException.class::isInstance));
+                                .anyMatch(DataCorruptionException.class::isInstance));
     }
 
     @Test

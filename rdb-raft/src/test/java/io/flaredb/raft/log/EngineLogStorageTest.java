@@ -10,7 +10,7 @@ import io.flaredb.shaded.jraft.entity.LogEntry;
 import io.flaredb.shaded.jraft.entity.LogId;
 import io.flaredb.shaded.jraft.option.LogStorageOptions;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;

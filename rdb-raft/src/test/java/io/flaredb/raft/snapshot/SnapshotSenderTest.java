@@ -13,9 +13,9 @@ import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
 import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
-import io.flaredb.storage.CorruptionException;
+import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import java.nio.file.Path;
@@ -206,7 +206,7 @@ class SnapshotSenderTest {
 
     @Test
     void damagedRecordsEndTheStoreThatWouldSendThem() {
-        CorruptionException damaged = new CorruptionException("thrown by this test", null);
+        DataCorruptionException damaged = new DataCorruptionException("thrown by this test", null);
         Status status =
                 answerTo((region, self) -> {
                     throw damaged;

@@ -10,10 +10,10 @@ import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.testing.PutMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
-import io.flaredb.storage.KeyValue;
-import io.flaredb.storage.RaftLog;
-import io.flaredb.storage.RegionTables;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.StorageException;
+import io.flaredb.storage.raftlog.RaftLog;
+import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
@@ -81,7 +81,7 @@ class SnapshotTransferTest {
         startThree(256 << 10); // some twenty seconds for what there is
         long behind = followerLeftBehind();
         TestStore store = cluster.open(behind);
-        List<KeyValue> before = cluster.contents(behind);
+        List<RawEntry> before = cluster.contents(behind);
         store.start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN);
         Path incoming = dir.resolve("store" + behind + "/staging/in-" + behind + "-" + behind);
         await().atMost(TestCluster.DEADLINE).until(() -> Files.exists(incoming));
@@ -99,8 +99,8 @@ class SnapshotTransferTest {
         startThree(64L << 20);
         long behind = followerLeftBehind();
         TestStore broken = cluster.open(behind);
-        RegionTables lost =
-                new RegionTables(1, 0, List.of(dir.resolve("absent")), List.of(), List.of());
+        SnapshotFiles lost =
+                new SnapshotFiles(1, 0, List.of(dir.resolve("absent")), List.of(), List.of());
         assertThatThrownBy(() ->
                         broken.engine
                                 .replicas()

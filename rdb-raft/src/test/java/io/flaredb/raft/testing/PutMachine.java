@@ -4,13 +4,13 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.Command;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
-import io.flaredb.storage.ApplyBatch;
-import io.flaredb.storage.Command;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.engine.StorageEngine;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.locks.Lock;
@@ -44,7 +44,7 @@ public final class PutMachine implements StateMachine<Long> {
         List<Long> indexes = new ArrayList<>();
         applying.lock();
         applying.unlock();
-        try (ApplyBatch batch = engine.replicas().newBatch()) {
+        try (StorageBatch batch = engine.replicas().newBatch()) {
             for (Entry entry : entries) {
                 String[] parts = new String(entry.bytes(), UTF_8).split("=", 2);
                 if (parts[0].equals("fail")) {

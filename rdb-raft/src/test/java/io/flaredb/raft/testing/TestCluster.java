@@ -16,9 +16,9 @@ import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.NodeManager;
-import io.flaredb.storage.KeyValue;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageEngine;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -238,7 +238,7 @@ public final class TestCluster implements AutoCloseable {
         soon().until(() -> value.equals(get(storeId, key)));
     }
 
-    public List<KeyValue> contents(long storeId) {
+    public List<RawEntry> contents(long storeId) {
         StorageEngine engine = store(storeId).engine;
         return engine.scan(new KeyRange(Bytes.EMPTY, Bytes.EMPTY), 1_000_000, Long.MAX_VALUE)
                 .entries();

@@ -4,7 +4,7 @@ import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageEngine;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;

@@ -1,5 +1,7 @@
 package io.flaredb.server.heartbeat;
 
+import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
@@ -7,8 +9,6 @@ import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.raft.GroupState;
-import io.flaredb.server.log.Applied;
-import io.flaredb.server.log.LogEntry;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.placement.StoreAddressCache;
@@ -16,11 +16,11 @@ import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.PeerRegistry;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.CorruptionException;
+import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
 import io.flaredb.storage.StorageStats;
-import io.flaredb.storage.StoreIdentity;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.StoreIdentity;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -103,7 +103,7 @@ public final class HeartbeatTask implements Runnable {
     public void run() {
         try {
             engine.checkFolder();
-        } catch (CorruptionException e) {
+        } catch (DataCorruptionException e) {
             onFatal.accept(e);
             throw e;
         }
@@ -228,10 +228,10 @@ public final class HeartbeatTask implements Runnable {
             if (region.leads()
                     && hasLedFor(rememberFor, region)
                     && engine.replicas().requestsIdleSinceMillis(region.id()) < beforeMillis) {
-                region.propose(new LogEntry.ForgetIdle(beforeMillis))
+                region.propose(new RaftCommand.ExpireSessions(beforeMillis))
                         .exceptionally(failure -> {
                             log.debug("region {} forgets later: {}", region.id(), failure);
-                            return new Applied.Done();
+                            return new ApplyResult.Done();
                         });
             }
         }

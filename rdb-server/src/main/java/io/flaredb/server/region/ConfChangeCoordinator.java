@@ -1,12 +1,12 @@
 package io.flaredb.server.region;
 
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.raft.NotCaughtUpException;
 import io.flaredb.raft.RaftFailure;
-import io.flaredb.server.log.LogEntry;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -393,7 +393,7 @@ public final class ConfChangeCoordinator {
                         .clearPeers()
                         .addAllPeers(members)
                         .build();
-        region.propose(new LogEntry.Describe(next));
+        region.propose(new RaftCommand.UpdateRegion(next));
     }
 
     private static boolean isSame(List<Peer> some, List<Peer> others) {
@@ -459,7 +459,7 @@ public final class ConfChangeCoordinator {
                 // SOFAJRaft checks whether a new replica has caught up only after an append, and
                 // can
                 // miss the moment. An idle region needs another entry to trigger the check again.
-                region.propose(new LogEntry.ForgetIdle(EXPIRE_NO_SESSIONS));
+                region.propose(new RaftCommand.ExpireSessions(EXPIRE_NO_SESSIONS));
             } catch (ExecutionException e) {
                 throw mapFailure(region, e);
             } catch (InterruptedException e) {

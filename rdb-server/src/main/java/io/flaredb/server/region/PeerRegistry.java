@@ -1,6 +1,7 @@
 package io.flaredb.server.region;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.GroupListener;
@@ -9,13 +10,12 @@ import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.raft.scheduler.BatchingExecutor;
-import io.flaredb.server.log.Applied;
-import io.flaredb.server.log.Digests;
-import io.flaredb.server.log.RegionMachine;
-import io.flaredb.storage.CrashPoint;
+import io.flaredb.server.apply.ChecksumWorker;
+import io.flaredb.server.apply.RegionStateMachine;
+import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageEngine;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -44,7 +44,7 @@ public final class PeerRegistry {
     private final RaftHost host;
     private final Consumer<RegionPeer> onChange;
     private final Consumer<Throwable> onFatal;
-    private final Digests digests;
+    private final ChecksumWorker digests;
     private final Map<RegionId, RegionPeer> peers = new ConcurrentHashMap<>();
 
     private final ProposalLimiter underWay = new ProposalLimiter(new BatchingExecutor());
@@ -82,7 +82,7 @@ public final class PeerRegistry {
         this.host = host;
         this.onChange = onChange;
         this.onFatal = onFatal;
-        this.digests = new Digests(engine, onFatal);
+        this.digests = new ChecksumWorker(engine, onFatal);
     }
 
     /** Starts the replicas the engine remembers, and removes those whose removal was cut short. */
@@ -206,9 +206,9 @@ public final class PeerRegistry {
         } catch (NotWritableException e) {
             throw new ChangeRefusedException(String.valueOf(e.getMessage()), e);
         }
-        CrashPoint.CREATING.reached();
+        FailPoint.CREATING.reached();
         engine.putRegion(made.id(), made.descriptor().toByteArray());
-        CrashPoint.CREATED.reached();
+        FailPoint.CREATED.reached();
         expected.put(made.id(), new Expected(made, sizeBytes, System.nanoTime()));
         start(made);
     }
@@ -283,10 +283,11 @@ public final class PeerRegistry {
                 region.getEpoch().getConfVersion() == FIRST_CONF_VERSION
                         ? new RaftConfiguration(peer.peers())
                         : RaftConfiguration.UNKNOWN;
-        RegionMachine machine =
-                new RegionMachine(engine, peer.id(), peer.range(), peer, peer.checks(), digests);
+        RegionStateMachine machine =
+                new RegionStateMachine(
+                        engine, peer.id(), peer.range(), peer, peer.checks(), digests);
         peers.put(peer.id(), peer);
-        RaftGroup<Applied> group = host.start(peer.id(), peer.self().getId(), initial, machine);
+        RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);
         peer.started(group, () -> soon("region-removal", () -> removed(peer)));
         group.listen(
                 new GroupListener() {

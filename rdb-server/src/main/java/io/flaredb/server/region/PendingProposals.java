@@ -1,6 +1,6 @@
 package io.flaredb.server.region;
 
-import io.flaredb.server.log.Applied;
+import io.flaredb.kv.apply.ApplyResult;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -30,9 +30,9 @@ final class PendingProposals {
      * @return fails as {@link RegionPeer#propose}
      */
     <R> CompletableFuture<R> add(
-            Supplier<CompletableFuture<Applied>> proposal,
+            Supplier<CompletableFuture<ApplyResult>> proposal,
             Runnable whenEnded,
-            Function<Applied, R> result) {
+            Function<ApplyResult, R> result) {
         proposed.incrementAndGet(); // before looking: who hands over does it the other way round
         return begun(proposal)
                 .handle((applied, failure) -> {
@@ -45,7 +45,8 @@ final class PendingProposals {
                 });
     }
 
-    private CompletableFuture<Applied> begun(Supplier<CompletableFuture<Applied>> proposal) {
+    private CompletableFuture<ApplyResult> begun(
+            Supplier<CompletableFuture<ApplyResult>> proposal) {
         try {
             return handingOver.get() > 0
                     ? CompletableFuture.failedFuture(RegionErrors.serverIsBusy())

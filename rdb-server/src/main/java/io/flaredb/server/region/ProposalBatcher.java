@@ -1,8 +1,8 @@
 package io.flaredb.server.region;
 
-import io.flaredb.server.log.Applied;
-import io.flaredb.server.log.LogEntry;
-import io.flaredb.server.log.LogEntryCodec;
+import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
@@ -29,7 +29,7 @@ final class ProposalBatcher {
     /** An entry is closed at this size; a single part may be larger. */
     private static final int MAX_BYTES = 128 * 1024;
 
-    private final Function<LogEntry, CompletableFuture<Applied>> group;
+    private final Function<RaftCommand, CompletableFuture<ApplyResult>> group;
     private final Queue<Waiting> waiting = new ConcurrentLinkedQueue<>(); // bounded by the backlog
     private final AtomicBoolean woken = new AtomicBoolean(); // someone will look there
     private final AtomicBoolean turnComes = new AtomicBoolean(); // so will its turn
@@ -40,13 +40,16 @@ final class ProposalBatcher {
      * @param from where it came from, and its outcome is told
      */
     private record Waiting(
-            LogEntry.OfClient entry, Executor from, CompletableFuture<Applied> outcome) {}
+            RaftCommand.ClientCommand entry,
+            Executor from,
+            CompletableFuture<ApplyResult> outcome) {}
 
     /**
      * @param group proposes an entry; never throws
      * @param inStore the same one for all regions
      */
-    ProposalBatcher(Function<LogEntry, CompletableFuture<Applied>> group, ProposalLimiter inStore) {
+    ProposalBatcher(
+            Function<RaftCommand, CompletableFuture<ApplyResult>> group, ProposalLimiter inStore) {
         this.group = group;
         this.inStore = inStore;
     }
@@ -59,8 +62,8 @@ final class ProposalBatcher {
      * @return completed by {@code soon} as well, together with those of others that came from there
      * @throws Error if the caller's stack is full, say; then the entry is not proposed
      */
-    CompletableFuture<Applied> add(LogEntry.OfClient entry, Executor soon) {
-        CompletableFuture<Applied> outcome = new CompletableFuture<>();
+    CompletableFuture<ApplyResult> add(RaftCommand.ClientCommand entry, Executor soon) {
+        CompletableFuture<ApplyResult> outcome = new CompletableFuture<>();
         Waiting added = new Waiting(entry, soon, outcome);
         waiting.add(added);
         if (!woken.get() && woken.compareAndSet(false, true)) {
@@ -127,7 +130,7 @@ final class ProposalBatcher {
         List<Waiting> together = new ArrayList<>();
         int bytes = 0;
         for (Waiting next : waiting) {
-            bytes += LogEntryCodec.sizeOf(next.entry());
+            bytes += RaftCommandCodec.sizeOf(next.entry());
             if (!together.isEmpty() && (together.size() == MAX_PARTS || bytes > MAX_BYTES)) {
                 break;
             }
@@ -154,7 +157,7 @@ final class ProposalBatcher {
             return;
         }
         try {
-            CompletableFuture<Applied> outcome = proposed(together);
+            CompletableFuture<ApplyResult> outcome = proposed(together);
             boolean atOnce = outcome.isDone(); // refused; who drains goes on by itself
             outcome.whenComplete((applied, failure) -> {
                 end();
@@ -173,12 +176,13 @@ final class ProposalBatcher {
     }
 
     /** What is thrown, for want of memory say, fails these writes and holds up no others. */
-    private CompletableFuture<Applied> proposed(List<Waiting> together) {
+    private CompletableFuture<ApplyResult> proposed(List<Waiting> together) {
         try {
             return group.apply(
                     together.size() == 1
                             ? together.get(0).entry()
-                            : new LogEntry.Several(together.stream().map(Waiting::entry).toList()));
+                            : new RaftCommand.Batch(
+                                    together.stream().map(Waiting::entry).toList()));
         } catch (RuntimeException | Error e) {
             return CompletableFuture.failedFuture(e);
         }
@@ -186,7 +190,7 @@ final class ProposalBatcher {
 
     /** Those that came from one place are told there together, so that their answers leave so. */
     private static void endAll(
-            List<Waiting> together, @Nullable Applied applied, @Nullable Throwable failure) {
+            List<Waiting> together, @Nullable ApplyResult applied, @Nullable Throwable failure) {
         int next;
         for (int i = 0; i < together.size(); i = next) {
             Executor from = together.get(i).from();
@@ -204,15 +208,15 @@ final class ProposalBatcher {
             List<Waiting> together,
             int first,
             int end,
-            @Nullable Applied applied,
+            @Nullable ApplyResult applied,
             @Nullable Throwable failure) {
         for (int i = first; i < end; i++) {
-            CompletableFuture<Applied> outcome = together.get(i).outcome();
+            CompletableFuture<ApplyResult> outcome = together.get(i).outcome();
             if (failure != null) {
                 outcome.completeExceptionally(failure);
             } else {
                 outcome.complete(
-                        applied instanceof Applied.Several(var parts) ? parts.get(i) : applied);
+                        applied instanceof ApplyResult.Batch(var parts) ? parts.get(i) : applied);
             }
         }
     }

@@ -4,20 +4,20 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftGroup.Consistency;
-import io.flaredb.server.log.Applied;
-import io.flaredb.server.log.LogEntry;
-import io.flaredb.server.log.LogEntryCodec;
-import io.flaredb.server.log.RegionChecks;
-import io.flaredb.server.log.RegionMachine;
-import io.flaredb.storage.CorruptionException;
+import io.flaredb.server.apply.ChecksumResults;
+import io.flaredb.server.apply.RegionStateMachine;
+import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageEngine;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -37,14 +37,14 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Its range and its own peer never change; its descriptor follows the region's log.
  */
-public final class RegionPeer implements RegionMachine.Description {
+public final class RegionPeer implements RegionStateMachine.Description {
     private static final Duration INSTALLING_BACKOFF = Duration.ofMillis(500);
 
     private final StorageEngine engine;
     private final RegionId id;
     private final KeyRange range;
     private final Peer self;
-    private final RegionChecks checks = new RegionChecks();
+    private final ChecksumResults checks = new ChecksumResults();
     private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
     private final AtomicBoolean changing = new AtomicBoolean();
     private final PendingProposals accepted = new PendingProposals(this);
@@ -60,7 +60,7 @@ public final class RegionPeer implements RegionMachine.Description {
     private volatile boolean removed; // its records are gone, or about to go
     private volatile Runnable onRemoved = () -> {};
     private volatile Region elsewhere = Region.getDefaultInstance();
-    private volatile @Nullable RaftGroup<Applied> group; // null: not started yet
+    private volatile @Nullable RaftGroup<ApplyResult> group; // null: not started yet
 
     private record Waiter(Predicate<Region> until, CompletableFuture<Region> done) {}
 
@@ -96,13 +96,13 @@ public final class RegionPeer implements RegionMachine.Description {
     /**
      * A descriptor as the engine keeps it.
      *
-     * @throws CorruptionException if it is none
+     * @throws DataCorruptionException if it is none
      */
     public static Region parse(RegionId id, byte[] descriptor) {
         try {
             return Region.parseFrom(descriptor);
         } catch (InvalidProtocolBufferException e) {
-            throw new CorruptionException(
+            throw new DataCorruptionException(
                     "descriptor of region " + id.value() + " is unreadable", e);
         }
     }
@@ -125,13 +125,13 @@ public final class RegionPeer implements RegionMachine.Description {
     }
 
     /** The checksums this replica was asked for. */
-    public RegionChecks checks() {
+    public ChecksumResults checks() {
         return checks;
     }
 
     /** What this replica knows about its group. */
     public GroupState state() {
-        RaftGroup<Applied> running = group;
+        RaftGroup<ApplyResult> running = group;
         return running == null
                 ? new GroupState(GroupState.Role.FOLLOWER, null, 0)
                 : running.state();
@@ -148,30 +148,30 @@ public final class RegionPeer implements RegionMachine.Description {
      * @return fails with a {@link RegionException} if it surely had no effect, or with {@link
      *     io.flaredb.raft.RaftOutcomeUnknownException}
      */
-    public CompletableFuture<Applied> propose(LogEntry entry) {
+    public CompletableFuture<ApplyResult> propose(RaftCommand entry) {
         return accepted.add(() -> proposeToGroup(entry), () -> {}, applied -> applied);
     }
 
     /**
-     * {@link #propose(LogEntry)} of a client's entry, together with others that come meanwhile.
+     * {@link #propose(RaftCommand)} of a client's entry, together with others that come meanwhile.
      *
      * @param soon runs tasks when what came together has been seen; may run them at once
      * @param whenEnded run in any case, before the result is told
      * @param result what an outcome means; may throw
      */
     public <R> CompletableFuture<R> propose(
-            LogEntry.OfClient entry,
+            RaftCommand.ClientCommand entry,
             Executor soon,
             Runnable whenEnded,
-            Function<Applied, R> result) {
+            Function<ApplyResult, R> result) {
         return accepted.add(() -> proposals.add(entry, soon), whenEnded, result);
     }
 
-    private CompletableFuture<Applied> proposeToGroup(LogEntry entry) {
-        RaftGroup<Applied> running = group;
+    private CompletableFuture<ApplyResult> proposeToGroup(RaftCommand entry) {
+        RaftGroup<ApplyResult> running = group;
         return running == null
                 ? CompletableFuture.failedFuture(RegionErrors.notLeader(this, null))
-                : running.propose(LogEntryCodec.encode(entry), entry);
+                : running.propose(RaftCommandCodec.encode(entry), entry);
     }
 
     /**
@@ -181,7 +181,7 @@ public final class RegionPeer implements RegionMachine.Description {
      * @return fails with a {@link RegionException}; shared with others
      */
     public CompletableFuture<Long> readIndex(Consistency consistency) {
-        RaftGroup<Applied> running = group;
+        RaftGroup<ApplyResult> running = group;
         if (running != null && running.isCurrent()) {
             return CompletableFuture.completedFuture(engine.appliedIndex(id));
         }
@@ -202,7 +202,7 @@ public final class RegionPeer implements RegionMachine.Description {
     }
 
     private CompletableFuture<Long> askForReadIndex(Consistency consistency) {
-        RaftGroup<Applied> running = group;
+        RaftGroup<ApplyResult> running = group;
         GroupState state = state();
         if (running == null || state.role() != GroupState.Role.LEADER) {
             return CompletableFuture.failedFuture(RegionErrors.notLeader(this, state.leader()));
@@ -213,8 +213,8 @@ public final class RegionPeer implements RegionMachine.Description {
     }
 
     /** The running group. */
-    RaftGroup<Applied> group() {
-        RaftGroup<Applied> running = group;
+    RaftGroup<ApplyResult> group() {
+        RaftGroup<ApplyResult> running = group;
         if (running == null) {
             throw RegionErrors.notLeader(this, null);
         }
@@ -223,14 +223,14 @@ public final class RegionPeer implements RegionMachine.Description {
 
     /** The group's voters as of the last change that is known to be committed; may be none. */
     List<io.flaredb.raft.RaftPeer> lastMembersOfGroup() {
-        RaftGroup<Applied> running = group;
+        RaftGroup<ApplyResult> running = group;
         return running == null ? List.of() : running.members().voters();
     }
 
     /**
      * @param whenRemoved told when the log says that this peer is a member no more
      */
-    void started(RaftGroup<Applied> running, Runnable whenRemoved) {
+    void started(RaftGroup<ApplyResult> running, Runnable whenRemoved) {
         onRemoved = whenRemoved;
         group = running;
         if (!descriptor.getPeersList().contains(self)) { // its log has said so in the meantime
@@ -241,7 +241,7 @@ public final class RegionPeer implements RegionMachine.Description {
     /** Ends the replica before its records are removed; waits for its group. */
     void remove() {
         removed = true;
-        RaftGroup<Applied> running = group;
+        RaftGroup<ApplyResult> running = group;
         if (running != null) {
             running.close();
         }

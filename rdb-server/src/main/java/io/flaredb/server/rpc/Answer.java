@@ -3,13 +3,13 @@ package io.flaredb.server.rpc;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.rpc.LogRateLimiter;
-import io.flaredb.server.log.NotCheckedException;
+import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.ChangeFailedException;
 import io.flaredb.server.region.ChangeRefusedException;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
-import io.flaredb.storage.CorruptionException;
+import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.WriteFailedException;
@@ -88,11 +88,11 @@ record Answer<R>(StreamObserver<R> out, Function<RegionError, R> refused) {
             case RaftOutcomeUnknownException e -> end(Status.UNKNOWN, e);
             case ChangeRefusedException e -> end(Status.FAILED_PRECONDITION, e);
             case ChangeFailedException e -> end(Status.UNAVAILABLE, e);
-            case NotCheckedException e -> end(Status.UNAVAILABLE, e);
+            case ConsistencyCheckException e -> end(Status.UNAVAILABLE, e);
             // It is asked for nothing but what a change needs before it begins.
             case PdException e -> end(Status.FAILED_PRECONDITION, e);
             case WriteFailedException e -> end(Status.UNKNOWN, e);
-            case CorruptionException e -> end(Status.DATA_LOSS, e);
+            case DataCorruptionException e -> end(Status.DATA_LOSS, e);
             case ReadFailedException e -> {
                 if (READ_FAILURES.isDue()) { // clients try again
                     log.error("a read failed", e);

@@ -18,9 +18,9 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.CorruptionException;
-import io.flaredb.storage.StorageEngine;
-import io.flaredb.storage.VersionedValue;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -112,7 +112,7 @@ final class ReadCalls {
                 answer);
     }
 
-    private static CasGetResponse response(@Nullable VersionedValue found) {
+    private static CasGetResponse response(@Nullable CasValue found) {
         var response = CasGetResponse.newBuilder();
         if (found != null) {
             response.setVersion(found.version()).setValue(Wire.bytes(found.value()));
@@ -261,7 +261,7 @@ final class ReadCalls {
 
     private void fail(RuntimeException e, Answer<?> answer) {
         answer.fail(e);
-        if (e instanceof CorruptionException) {
+        if (e instanceof DataCorruptionException) {
             onFatal.accept(e);
         }
     }

@@ -1,5 +1,6 @@
 package io.flaredb.server.rpc;
 
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.AddPeerResponse;
@@ -18,9 +19,8 @@ import io.flaredb.proto.region.TransferLeaderRequest;
 import io.flaredb.proto.region.TransferLeaderResponse;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.server.StoreNode;
-import io.flaredb.server.log.LogEntry;
-import io.flaredb.server.log.NotCheckedException;
-import io.flaredb.server.log.RegionChecks;
+import io.flaredb.server.apply.ChecksumResults;
+import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.grpc.Context;
@@ -107,11 +107,12 @@ public final class RegionService extends FlareRegionImplBase {
 
     private static void begin(RegionPeer region, long checkId) {
         try {
-            region.propose(new LogEntry.Check(checkId)).join();
+            region.propose(new RaftCommand.ComputeHash(checkId)).join();
         } catch (CompletionException e) {
             if (e.getCause()
                     instanceof RaftOutcomeUnknownException) { // a check that is lost costs none
-                throw new NotCheckedException("the leader was lost before the check had begun");
+                throw new ConsistencyCheckException(
+                        "the leader was lost before the check had begun");
             }
             throw e;
         }
@@ -139,7 +140,7 @@ public final class RegionService extends FlareRegionImplBase {
     }
 
     /** A large region takes minutes: who asks knows best how long to wait. */
-    private static RegionChecks.Result awaitCheck(
+    private static ChecksumResults.Result awaitCheck(
             RegionPeer region, long checkId, @Nullable Deadline deadline) {
         long nanos =
                 deadline == null
@@ -148,11 +149,11 @@ public final class RegionService extends FlareRegionImplBase {
         try {
             return region.checks().get(checkId).get(nanos, TimeUnit.NANOSECONDS);
         } catch (TimeoutException e) {
-            throw new NotCheckedException(
+            throw new ConsistencyCheckException(
                     "the replica has not come to the check in time, or not to its end");
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new NotCheckedException("interrupted");
+            throw new ConsistencyCheckException("interrupted");
         } catch (ExecutionException e) {
             throw new CompletionException(e.getCause());
         }

@@ -4,9 +4,9 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.proto.kv.CasOperation;
-import io.flaredb.storage.CasStep;
-import io.flaredb.storage.RequestId;
+import io.flaredb.storage.cas.CasStep;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -43,7 +43,8 @@ final class RequestCheck {
      * @param rememberedFromMillis when a session of the write's region may begin in any case; asked
      *     only if this one begins late
      */
-    static RequestId id(io.flaredb.proto.kv.RequestId wire, LongSupplier rememberedFromMillis) {
+    static ClientRequestId id(
+            io.flaredb.proto.kv.RequestId wire, LongSupplier rememberedFromMillis) {
         long start = wire.getSessionStartMs();
         if (Long.compareUnsigned(start, LATE_SESSION_START_MILLIS) > 0) {
             // It moves: clients begin above the latest start of any region, and come to all.
@@ -57,7 +58,7 @@ final class RequestCheck {
                                 + allowed);
             }
         }
-        return new RequestId(
+        return new ClientRequestId(
                 wire.getClientId(),
                 wire.getSessionStartMs(),
                 wire.getSequence(),
@@ -132,8 +133,8 @@ final class RequestCheck {
         return keys;
     }
 
-    static List<io.flaredb.storage.KeyValue> entries(List<io.flaredb.proto.kv.KeyValue> wire) {
-        List<io.flaredb.storage.KeyValue> entries = new ArrayList<>(wire.size());
+    static List<io.flaredb.storage.RawEntry> entries(List<io.flaredb.proto.kv.KeyValue> wire) {
+        List<io.flaredb.storage.RawEntry> entries = new ArrayList<>(wire.size());
         long sizeBytes = 0;
         for (var entry : wire) {
             sizeBytes += (long) entry.getKey().size() + entry.getValue().size();
@@ -141,7 +142,7 @@ final class RequestCheck {
         refuse(SizeLimits.batchProblem(wire.size(), sizeBytes));
         for (var entry : wire) {
             entries.add(
-                    new io.flaredb.storage.KeyValue(key(entry.getKey()), value(entry.getValue())));
+                    new io.flaredb.storage.RawEntry(key(entry.getKey()), value(entry.getValue())));
         }
         return entries;
     }

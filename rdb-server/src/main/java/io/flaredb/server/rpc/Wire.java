@@ -3,12 +3,12 @@ package io.flaredb.server.rpc;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.CommandResult;
 import io.flaredb.proto.kv.CasBatchVersions;
 import io.flaredb.proto.kv.Conflict;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.Swapped;
 import io.flaredb.proto.kv.VersionedEntry;
-import io.flaredb.storage.Outcome;
 import java.util.List;
 
 /** What storage answers, as it travels. */
@@ -20,14 +20,14 @@ final class Wire {
         return UnsafeByteOperations.unsafeWrap(bytes.unsafeArray());
     }
 
-    static KeyValue entry(io.flaredb.storage.KeyValue entry) {
+    static KeyValue entry(io.flaredb.storage.RawEntry entry) {
         return KeyValue.newBuilder()
                 .setKey(bytes(entry.key()))
                 .setValue(bytes(entry.value()))
                 .build();
     }
 
-    static VersionedEntry entry(io.flaredb.storage.VersionedEntry entry) {
+    static VersionedEntry entry(io.flaredb.storage.cas.CasEntry entry) {
         return VersionedEntry.newBuilder()
                 .setKey(bytes(entry.key()))
                 .setVersion(entry.version())
@@ -35,7 +35,7 @@ final class Wire {
                 .build();
     }
 
-    static Swapped swapped(Outcome.Swapped swapped) {
+    static Swapped swapped(CommandResult.Swapped swapped) {
         return Swapped.newBuilder().setVersion(swapped.version()).build();
     }
 
@@ -43,7 +43,7 @@ final class Wire {
         return CasBatchVersions.newBuilder().addAllVersions(versions).build();
     }
 
-    static Conflict conflict(Outcome.Conflict conflict, boolean withValue) {
+    static Conflict conflict(CommandResult.Conflict conflict, boolean withValue) {
         var wire = Conflict.newBuilder().setCurrentVersion(conflict.currentVersion());
         Bytes value = conflict.currentValue();
         if (withValue && value != null) {

@@ -1,6 +1,10 @@
 package io.flaredb.server.rpc;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CompareAndDeleteRequest;
@@ -18,11 +22,7 @@ import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.CasStep;
-import io.flaredb.storage.Command;
-import io.flaredb.storage.Fate;
-import io.flaredb.storage.Outcome;
-import io.flaredb.storage.RequestId;
+import io.flaredb.storage.cas.CasStep;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -127,25 +127,26 @@ final class WriteCalls {
                 answer);
     }
 
-    private static ResolveWriteResponse resolution(Fate fate) {
+    private static ResolveWriteResponse resolution(DedupResult fate) {
         var response = ResolveWriteResponse.newBuilder();
-        if (fate instanceof Fate.NeverDone) {
+        if (fate instanceof DedupResult.Fenced) {
             return response.setNotApplied(NotApplied.getDefaultInstance()).build();
         }
-        Outcome outcome = outcome(fate);
+        CommandResult outcome = outcome(fate);
         switch (outcome) {
-            case Outcome.Written _ -> response.setWritten(RawPutResponse.getDefaultInstance());
-            case Outcome.Swapped _, Outcome.Conflict _ ->
+            case CommandResult.Written _ ->
+                    response.setWritten(RawPutResponse.getDefaultInstance());
+            case CommandResult.Swapped _, CommandResult.Conflict _ ->
                     response.setSwap(swapResponse(fate, true, true));
-            case Outcome.BatchSwapped _, Outcome.BatchConflict _ ->
+            case CommandResult.BatchSwapped _, CommandResult.BatchConflict _ ->
                     response.setBatch(batchResponse(outcome));
         }
         return response.build();
     }
 
-    private static <R> R written(Fate fate, R response) {
-        Outcome outcome = outcome(fate);
-        if (!(outcome instanceof Outcome.Written)) {
+    private static <R> R written(DedupResult fate, R response) {
+        CommandResult outcome = outcome(fate);
+        if (!(outcome instanceof CommandResult.Written)) {
             throw unexpected("a raw write", outcome);
         }
         return response;
@@ -155,37 +156,40 @@ final class WriteCalls {
      * @param hasRoom whether the value of a conflict may come along if it was asked for
      */
     private static CompareAndSwapResponse swapResponse(
-            Fate fate, boolean withValue, boolean hasRoom) {
+            DedupResult fate, boolean withValue, boolean hasRoom) {
         var response = CompareAndSwapResponse.newBuilder();
-        Outcome outcome = outcome(fate);
+        CommandResult outcome = outcome(fate);
         switch (outcome) {
-            case Outcome.Swapped swapped -> response.setSwapped(Wire.swapped(swapped));
-            case Outcome.Conflict conflict ->
+            case CommandResult.Swapped swapped -> response.setSwapped(Wire.swapped(swapped));
+            case CommandResult.Conflict conflict ->
                     response.setConflict(
                             Wire.conflict(hasRoom ? conflict : conflict.withoutValue(), withValue));
-            case Outcome.Written _, Outcome.BatchSwapped _, Outcome.BatchConflict _ ->
+            case CommandResult.Written _,
+                    CommandResult.BatchSwapped _,
+                    CommandResult.BatchConflict _ ->
                     throw unexpected("a compare-and-swap", outcome);
         }
         return response.build();
     }
 
-    private static CasBatchResponse batchResponse(Outcome outcome) {
+    private static CasBatchResponse batchResponse(CommandResult outcome) {
         var response = CasBatchResponse.newBuilder();
         switch (outcome) {
-            case Outcome.BatchSwapped(var versions) -> response.setSwapped(Wire.versions(versions));
-            case Outcome.BatchConflict(var versions) ->
+            case CommandResult.BatchSwapped(var versions) ->
+                    response.setSwapped(Wire.versions(versions));
+            case CommandResult.BatchConflict(var versions) ->
                     response.setConflict(Wire.versions(versions));
-            case Outcome.Written _, Outcome.Swapped _, Outcome.Conflict _ ->
+            case CommandResult.Written _, CommandResult.Swapped _, CommandResult.Conflict _ ->
                     throw unexpected("a batch", outcome);
         }
         return response.build();
     }
 
-    private static Outcome outcome(Fate fate) {
+    private static CommandResult outcome(DedupResult fate) {
         return switch (fate) {
-            case Fate.First(Outcome outcome) -> outcome;
-            case Fate.Repeat(Outcome outcome) -> outcome;
-            case Fate.NeverDone _, Fate.Forgotten _ -> throw unexpected("a write", fate);
+            case DedupResult.Applied(CommandResult outcome) -> outcome;
+            case DedupResult.Duplicate(CommandResult outcome) -> outcome;
+            case DedupResult.Fenced _, DedupResult.Expired _ -> throw unexpected("a write", fate);
         };
     }
 
@@ -207,7 +211,7 @@ final class WriteCalls {
             RegionContext context,
             io.flaredb.proto.kv.@Nullable RequestId id,
             Function<RegionPeer, Command> command,
-            Function<Fate, R> response,
+            Function<DedupResult, R> response,
             Answer<R> answer) {
         send(
                 () -> {
@@ -223,7 +227,9 @@ final class WriteCalls {
     }
 
     private static <R> void send(
-            Supplier<CompletableFuture<Fate>> call, Function<Fate, R> response, Answer<R> answer) {
+            Supplier<CompletableFuture<DedupResult>> call,
+            Function<DedupResult, R> response,
+            Answer<R> answer) {
         try {
             call.get()
                     .whenComplete((fate, failure) -> {
@@ -238,7 +244,8 @@ final class WriteCalls {
         }
     }
 
-    private static <R> void answer(Fate fate, Function<Fate, R> response, Answer<R> answer) {
+    private static <R> void answer(
+            DedupResult fate, Function<DedupResult, R> response, Answer<R> answer) {
         R sent;
         try {
             sent = response.apply(fate);
@@ -249,7 +256,7 @@ final class WriteCalls {
         answer.send(sent);
     }
 
-    private RequestId idIn(RegionPeer region, io.flaredb.proto.kv.RequestId id) {
+    private ClientRequestId idIn(RegionPeer region, io.flaredb.proto.kv.RequestId id) {
         return RequestCheck.id(
                 id, () -> node.engine().replicas().requestsRememberedFromMillis(region.id()));
     }

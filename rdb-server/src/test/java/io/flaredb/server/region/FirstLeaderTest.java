@@ -3,9 +3,9 @@ package io.flaredb.server.region;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.server.TestStores;
-import io.flaredb.server.log.LogEntry;
-import io.flaredb.storage.Command;
 import java.nio.file.Path;
 import java.util.concurrent.CompletionException;
 import org.junit.jupiter.api.Test;
@@ -36,7 +36,7 @@ class FirstLeaderTest {
         try {
             for (int i = 0; i < inARow; i++) {
                 Bytes key = Bytes.utf8("k" + i);
-                leader.propose(new LogEntry.Write(new Command.RawPut(key, key))).join();
+                leader.propose(new RaftCommand.Write(new Command.RawPut(key, key))).join();
             }
             return true;
         } catch (CompletionException e) {

@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.server.log.Applied;
-import io.flaredb.server.log.LogEntry;
-import io.flaredb.storage.Command;
-import io.flaredb.storage.Fate;
-import io.flaredb.storage.Outcome;
+import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.session.DedupResult;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -18,26 +18,26 @@ import java.util.concurrent.Executor;
 import org.junit.jupiter.api.Test;
 
 class ProposalBatcherTest {
-    private final List<LogEntry> proposed = new ArrayList<>();
-    private final List<CompletableFuture<Applied>> outcomes = new ArrayList<>();
+    private final List<RaftCommand> proposed = new ArrayList<>();
+    private final List<CompletableFuture<ApplyResult>> outcomes = new ArrayList<>();
     private final Deque<Runnable> soon = new ArrayDeque<>();
     private final Executor loop = soon::add;
     private final Deque<Runnable> turns = new ArrayDeque<>();
     private final ProposalLimiter inStore = new ProposalLimiter(turns::add);
     private final ProposalBatcher proposals = new ProposalBatcher(this::propose, inStore);
 
-    private CompletableFuture<Applied> propose(LogEntry entry) {
+    private CompletableFuture<ApplyResult> propose(RaftCommand entry) {
         proposed.add(entry);
-        CompletableFuture<Applied> outcome = new CompletableFuture<>();
+        CompletableFuture<ApplyResult> outcome = new CompletableFuture<>();
         outcomes.add(outcome);
         return outcome;
     }
 
-    private static LogEntry.OfClient put(String key) {
-        return new LogEntry.Write(new Command.RawPut(Bytes.utf8(key), Bytes.utf8("v")));
+    private static RaftCommand.ClientCommand put(String key) {
+        return new RaftCommand.Write(new Command.RawPut(Bytes.utf8(key), Bytes.utf8("v")));
     }
 
-    private CompletableFuture<Applied> add(LogEntry.OfClient entry) {
+    private CompletableFuture<ApplyResult> add(RaftCommand.ClientCommand entry) {
         return proposals.add(entry, loop);
     }
 
@@ -70,13 +70,14 @@ class ProposalBatcherTest {
         return count;
     }
 
-    private static Applied swapped(long version) {
-        return new Applied.Ended(new Fate.First(new Outcome.Swapped(version)));
+    private static ApplyResult swapped(long version) {
+        return new ApplyResult.Completed(
+                new DedupResult.Applied(new CommandResult.Swapped(version)));
     }
 
     @Test
     void whatComesAloneGoesAlone() {
-        CompletableFuture<Applied> outcome = add(put("a"));
+        CompletableFuture<ApplyResult> outcome = add(put("a"));
         runSoon();
 
         assertThat(proposed).containsExactly(put("a"));
@@ -94,12 +95,12 @@ class ProposalBatcherTest {
 
     @Test
     void whatComesTogetherSharesAnEntry() {
-        CompletableFuture<Applied> a = add(put("a"));
-        CompletableFuture<Applied> b = add(put("b"));
+        CompletableFuture<ApplyResult> a = add(put("a"));
+        CompletableFuture<ApplyResult> b = add(put("b"));
         runSoon();
 
-        assertThat(proposed).containsExactly(new LogEntry.Several(List.of(put("a"), put("b"))));
-        outcomes.get(0).complete(new Applied.Several(List.of(swapped(1), swapped(2))));
+        assertThat(proposed).containsExactly(new RaftCommand.Batch(List.of(put("a"), put("b"))));
+        outcomes.get(0).complete(new ApplyResult.Batch(List.of(swapped(1), swapped(2))));
         assertThat(soon).hasSize(1); // both are told in one task, where they came from
         runSoon();
         assertThat(a).isCompletedWithValue(swapped(1));
@@ -113,16 +114,16 @@ class ProposalBatcherTest {
             runSoon();
         }
         assertThat(proposed).containsExactly(put("a"), put("b"), put("c"), put("d"));
-        CompletableFuture<Applied> e = add(put("e"));
+        CompletableFuture<ApplyResult> e = add(put("e"));
         runSoon();
-        CompletableFuture<Applied> f = add(put("f"));
+        CompletableFuture<ApplyResult> f = add(put("f"));
         runSoon();
         assertThat(proposed).hasSize(4);
 
         outcomes.get(2).completeExceptionally(new IllegalStateException("no leader"));
 
-        assertThat(proposed).last().isEqualTo(new LogEntry.Several(List.of(put("e"), put("f"))));
-        outcomes.get(4).complete(new Applied.Several(List.of(swapped(1), swapped(2))));
+        assertThat(proposed).last().isEqualTo(new RaftCommand.Batch(List.of(put("e"), put("f"))));
+        outcomes.get(4).complete(new ApplyResult.Batch(List.of(swapped(1), swapped(2))));
         runSoon();
         assertThat(e).isCompletedWithValue(swapped(1));
         assertThat(f).isCompletedWithValue(swapped(2));
@@ -141,13 +142,13 @@ class ProposalBatcherTest {
         assertThat(proposed).containsExactly(put("a"), put("b"), put("c"), put("d"));
         assertThat(turns).hasSize(1);
         turns.remove().run();
-        assertThat(proposed).last().isEqualTo(new LogEntry.Several(List.of(put("e"), put("f"))));
+        assertThat(proposed).last().isEqualTo(new RaftCommand.Batch(List.of(put("e"), put("f"))));
 
         add(put("g"));
         runSoon();
         assertThat(turns).isEmpty();
         assertThat(proposed).hasSize(5);
-        outcomes.get(4).complete(new Applied.Several(List.of(swapped(1), swapped(2))));
+        outcomes.get(4).complete(new ApplyResult.Batch(List.of(swapped(1), swapped(2))));
         assertThat(turns).hasSize(1);
         turns.remove().run();
         assertThat(proposed).last().isEqualTo(put("g"));
@@ -215,7 +216,7 @@ class ProposalBatcherTest {
             other.add(put(key), Runnable::run);
         }
         ProposalBatcher refusing = refusing();
-        List<CompletableFuture<Applied>> all = new ArrayList<>();
+        List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 1_100; i++) {
             all.add(refusing.add(put("k" + i), soon::add));
         }
@@ -242,7 +243,7 @@ class ProposalBatcherTest {
     @Test
     void aLogThatRefusesAtOnceEndsWithAllRefused() {
         ProposalBatcher refusing = refusing();
-        List<CompletableFuture<Applied>> all = new ArrayList<>();
+        List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 5_000; i++) {
             all.add(refusing.add(put("k" + i), soon::add));
         }
@@ -253,8 +254,8 @@ class ProposalBatcherTest {
     @Test
     void aLogThatRefusesAtOnceRefusesAnyNumberOfEntries() {
         ProposalBatcher refusing = refusing();
-        LogEntry.OfClient alone = put("k".repeat(140_000));
-        List<CompletableFuture<Applied>> all = new ArrayList<>();
+        RaftCommand.ClientCommand alone = put("k".repeat(140_000));
+        List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 50_000; i++) {
             all.add(refusing.add(alone, soon::add));
         }
@@ -267,8 +268,8 @@ class ProposalBatcherTest {
 
     @Test
     void aFailureIsEverybodys() {
-        CompletableFuture<Applied> a = add(put("a"));
-        CompletableFuture<Applied> b = add(put("b"));
+        CompletableFuture<ApplyResult> a = add(put("a"));
+        CompletableFuture<ApplyResult> b = add(put("b"));
         runSoon();
 
         outcomes.get(0).completeExceptionally(new IllegalStateException("no leader"));
@@ -304,14 +305,14 @@ class ProposalBatcherTest {
         runSoon();
 
         assertThat(proposed)
-                .extracting(entry -> ((LogEntry.Several) entry).parts().size())
+                .extracting(entry -> ((RaftCommand.Batch) entry).parts().size())
                 .containsExactly(512, 512, 76);
     }
 
     @Test
     void aLargeOneGoesAlone() {
-        LogEntry.OfClient large =
-                new LogEntry.Write(
+        RaftCommand.ClientCommand large =
+                new RaftCommand.Write(
                         new Command.RawPut(Bytes.utf8("l"), Bytes.wrap(new byte[200_000])));
         add(put("a"));
         add(large);

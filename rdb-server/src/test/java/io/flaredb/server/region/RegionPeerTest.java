@@ -6,15 +6,15 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.RegionError.KindCase;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
-import io.flaredb.server.log.LogEntry;
-import io.flaredb.storage.Command;
-import io.flaredb.storage.Role;
-import io.flaredb.storage.StorageEngine;
 import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ProcessRole;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.Executor;
@@ -41,7 +41,7 @@ class RegionPeerTest {
 
     @BeforeEach
     void open() {
-        engine = StorageEngine.open(dataDir, StorageOptions.defaults(), Role.STORE);
+        engine = StorageEngine.open(dataDir, StorageOptions.defaults(), ProcessRole.STORE);
         peer =
                 new RegionPeer(
                         engine,
@@ -169,7 +169,8 @@ class RegionPeerTest {
     }
 
     private void proposeInVain(Executor soon, AtomicInteger ended) {
-        LogEntry.OfClient write = new LogEntry.Write(new Command.RawDelete(Bytes.utf8("k")));
+        RaftCommand.ClientCommand write =
+                new RaftCommand.Write(new Command.RawDelete(Bytes.utf8("k")));
         assertThat(peer.propose(write, soon, ended::incrementAndGet, applied -> applied))
                 .isCompletedExceptionally();
     }

@@ -5,10 +5,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Command;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
-import io.flaredb.storage.Command;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;

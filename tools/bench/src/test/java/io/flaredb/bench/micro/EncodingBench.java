@@ -1,8 +1,8 @@
 package io.flaredb.bench.micro;
 
-import io.flaredb.server.log.LogEntry;
-import io.flaredb.server.log.LogEntryCodec;
-import io.flaredb.storage.Command;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
 import java.util.concurrent.TimeUnit;
 import org.openjdk.jmh.annotations.Benchmark;
 import org.openjdk.jmh.annotations.BenchmarkMode;
@@ -23,19 +23,19 @@ import org.openjdk.jmh.annotations.Warmup;
 @Fork(1)
 public class EncodingBench {
     private final BenchData records = new BenchData();
-    private final LogEntry swap =
-            new LogEntry.Write(new Command.CompareAndSwap(records.key(7), 3, records.value()));
-    private final byte[] encoded = LogEntryCodec.encode(swap);
+    private final RaftCommand swap =
+            new RaftCommand.Write(new Command.CompareAndSwap(records.key(7), 3, records.value()));
+    private final byte[] encoded = RaftCommandCodec.encode(swap);
 
     /** A swap to bytes. */
     @Benchmark
     public byte[] encode() {
-        return LogEntryCodec.encode(swap);
+        return RaftCommandCodec.encode(swap);
     }
 
     /** A swap from bytes. */
     @Benchmark
-    public LogEntry decode() {
-        return LogEntryCodec.decode(encoded);
+    public RaftCommand decode() {
+        return RaftCommandCodec.decode(encoded);
     }
 }

@@ -1,12 +1,12 @@
 package io.flaredb.bench.micro;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.storage.ApplyBatch;
-import io.flaredb.storage.Command;
-import io.flaredb.storage.Outcome;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
 import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.engine.StorageEngine;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
@@ -64,13 +64,13 @@ public class StorageBench {
 
     /** A swap that meets the version it expects. */
     @Benchmark
-    public Outcome cas() {
+    public CommandResult cas() {
         return swap(records.next());
     }
 
     /** A raw put. */
     @Benchmark
-    public Outcome put() {
+    public CommandResult put() {
         return apply(new Command.RawPut(records.key(records.next()), records.value()));
     }
 
@@ -80,19 +80,20 @@ public class StorageBench {
         return engine.get(records.key(records.next()));
     }
 
-    private Outcome swap(int key) {
+    private CommandResult swap(int key) {
         Bytes name = records.key(key);
-        Outcome outcome = apply(new Command.CompareAndSwap(name, versions[key], records.value()));
-        if (!(outcome instanceof Outcome.Swapped(long version))) {
+        CommandResult outcome =
+                apply(new Command.CompareAndSwap(name, versions[key], records.value()));
+        if (!(outcome instanceof CommandResult.Swapped(long version))) {
             throw new IllegalStateException("not swapped: " + outcome);
         }
         versions[key] = version;
         return outcome;
     }
 
-    private Outcome apply(Command command) {
-        try (ApplyBatch batch = engine.replicas().newBatch()) {
-            Outcome outcome = batch.apply(REGION, ++index, command);
+    private CommandResult apply(Command command) {
+        try (StorageBatch batch = engine.replicas().newBatch()) {
+            CommandResult outcome = batch.apply(REGION, ++index, command);
             batch.commit();
             return outcome;
         }

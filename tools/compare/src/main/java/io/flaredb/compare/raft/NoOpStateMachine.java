@@ -2,12 +2,12 @@ package io.flaredb.compare.raft;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.Command;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.StateMachine;
-import io.flaredb.storage.ApplyBatch;
-import io.flaredb.storage.Command;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.StorageEngine;
+import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 
 /**
@@ -27,7 +27,7 @@ final class NoOpStateMachine implements StateMachine<Long> {
 
     @Override
     public List<Long> apply(List<Entry> entries) {
-        try (ApplyBatch batch = engine.replicas().newBatch()) {
+        try (StorageBatch batch = engine.replicas().newBatch()) {
             batch.apply(region, entries.getLast().index(), new Command.RawPut(KEY, Bytes.EMPTY));
             batch.commit();
         }

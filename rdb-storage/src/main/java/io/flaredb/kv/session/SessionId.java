@@ -1,0 +1,16 @@
+package io.flaredb.kv.session;
+
+import io.flaredb.kv.command.ClientRequestId;
+
+/** The session that a numbered write belongs to, see {@link ClientRequestId}. */
+public record SessionId(long clientId, long startMillis) implements Comparable<SessionId> {
+    public static SessionId of(ClientRequestId id) {
+        return new SessionId(id.clientId(), id.sessionStartMillis());
+    }
+
+    @Override
+    public int compareTo(SessionId other) {
+        int clients = Long.compareUnsigned(clientId, other.clientId);
+        return clients != 0 ? clients : Long.compare(startMillis, other.startMillis);
+    }
+}

@@ -1,0 +1,6 @@
+package io.flaredb.storage;
+
+import io.flaredb.bytes.Bytes;
+
+/** A raw record. */
+public record RawEntry(Bytes key, Bytes value) {}

@@ -1,0 +1,64 @@
+package io.flaredb.storage.meta;
+
+import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.rocks.RocksStore;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Column family {@code raft_state} in memory: it is small, and asked for with every request.
+ *
+ * <p>Changed after the write that makes it so, by the holder of the engine's writer lock or, for
+ * the progress of a replicated region, by the thread that applies its log; read by any thread.
+ */
+public final class MetadataCache {
+    private final Map<RegionId, byte[]> descriptors = new ConcurrentHashMap<>();
+    private final Map<RegionId, ApplyState> progress = new ConcurrentHashMap<>();
+    private volatile @Nullable StoreIdentity identity;
+
+    /** Takes over what is stored: at the start, and when the fate of a write is not known. */
+    public void load(RocksStore database) {
+        RegionMetadata stored = RegionMetadata.read(database);
+        descriptors.keySet().retainAll(stored.descriptors().keySet());
+        descriptors.putAll(stored.descriptors());
+        progress.keySet().retainAll(stored.progress().keySet());
+        progress.putAll(stored.progress());
+        byte[] identityBytes = database.get(ColumnFamily.RAFT_STATE, StateKey.IDENTITY.encode());
+        identity = identityBytes == null ? null : StateValue.toIdentity(identityBytes);
+    }
+
+    public @Nullable StoreIdentity identity() {
+        return identity;
+    }
+
+    public void identity(StoreIdentity written) {
+        identity = written;
+    }
+
+    public ApplyState progress(RegionId region) {
+        return progress.getOrDefault(region, ApplyState.NONE);
+    }
+
+    public void progress(Map<RegionId, ApplyState> written) {
+        progress.putAll(written);
+    }
+
+    /** A copy. */
+    public Map<RegionId, byte[]> descriptors() {
+        Map<RegionId, byte[]> copy = new TreeMap<>();
+        descriptors.forEach((id, descriptor) -> copy.put(id, descriptor.clone()));
+        return copy;
+    }
+
+    public void descriptor(RegionId region, byte[] written) {
+        descriptors.put(region, written);
+    }
+
+    public void remove(RegionId region) {
+        descriptors.remove(region);
+        progress.remove(region);
+    }
+}

@@ -1,0 +1,80 @@
+package io.flaredb.storage.meta;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.RegionId;
+import java.nio.ByteBuffer;
+
+/**
+ * A key of column family {@code raft_state}.
+ *
+ * <pre>
+ *  0           8      9
+ * +-----------+------+
+ * | region id | kind |     region id 0: the store itself
+ * | u64 BE    | u8   |
+ * +-----------+------+
+ *
+ * kind                 value
+ * 1 format             [format version u32 BE]; region 0 only; its presence says that the creation
+ *                      of the store was completed
+ * 2 identity           [role u8][uuid 16 bytes][cluster id u64 BE][store id u64 BE]; region 0 only
+ * 3 descriptor         opaque; never region 0
+ * 4 applied index      [u64 BE]; absent: 0
+ * 5 version floor      [u64 BE]; absent: 0
+ * 6 hard state         [term u64 BE][vote, the rest; empty: none]; in stores of format 6 only
+ * 9 snapshot           opaque: what was reached when the log was last cut
+ * 10 installing        empty: the region's records are neither the old ones nor the new; [u8 1]: they
+ *                      are being removed for good; absent: neither
+ * </pre>
+ *
+ * <p>Applied index and version floor of a replicated region are written without RocksDB's log, like
+ * the records they belong to, and reach the disk in the same flush; everything else is logged and
+ * synced. That both lie in one column family is safe because no key is ever written both ways while
+ * a region is replicated: what the log brings back after a crash never touches the first two.
+ */
+public record StateKey(RegionId region, Kind kind) {
+    private static final int SIZE_BYTES = Long.BYTES + 1;
+
+    public static final StateKey FORMAT = new StateKey(RegionId.STORE, Kind.FORMAT);
+    public static final StateKey IDENTITY = new StateKey(RegionId.STORE, Kind.IDENTITY);
+
+    public enum Kind {
+        FORMAT(1),
+        IDENTITY(2),
+        DESCRIPTOR(3),
+        APPLIED_INDEX(4),
+        VERSION_FLOOR(5),
+        HARD_STATE(6),
+        SNAPSHOT(9),
+        INSTALLING(10);
+
+        private final int code;
+
+        Kind(int code) {
+            this.code = code;
+        }
+    }
+
+    public byte[] encode() {
+        return ByteBuffer.allocate(SIZE_BYTES)
+                .putLong(region.value())
+                .put((byte) kind.code)
+                .array();
+    }
+
+    /**
+     * @throws DataCorruptionException if {@code stored} is no key of this layout
+     */
+    public static StateKey decode(byte[] stored) {
+        if (stored.length == SIZE_BYTES) {
+            for (Kind kind : Kind.values()) {
+                if (kind.code == stored[SIZE_BYTES - 1]) {
+                    return new StateKey(new RegionId(ByteBuffer.wrap(stored).getLong()), kind);
+                }
+            }
+        }
+        throw new DataCorruptionException(
+                "column family raft_state has a key of unknown kind: " + Bytes.wrap(stored), null);
+    }
+}

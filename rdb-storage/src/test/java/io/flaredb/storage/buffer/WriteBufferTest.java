@@ -1,0 +1,341 @@
+package io.flaredb.storage.buffer;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.mutation.Mutation;
+import java.nio.ByteBuffer;
+import java.util.AbstractList;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.rocksdb.RocksDBException;
+
+@Timeout(60)
+class WriteBufferTest {
+    private static final long NEVER_ENOUGH = Long.MAX_VALUE / 4;
+
+    private final List<List<Mutation>> written = new ArrayList<>();
+    private WriteBuffer pending = new WriteBuffer(inOrder -> written.add(inOrder), NEVER_ENOUGH);
+
+    @AfterEach
+    void close() {
+        pending.close();
+    }
+
+    @Test
+    void goesOnWhereNoThreadIsToBeHad() throws Exception {
+        AtomicBoolean hasThreads = new AtomicBoolean();
+        CountDownLatch settled = new CountDownLatch(1);
+        try (WriteBuffer starved =
+                new WriteBuffer(
+                        inOrder -> settled.countDown(),
+                        200,
+                        task -> {
+                            if (!hasThreads.get()) {
+                                throw new OutOfMemoryError("unable to create native thread");
+                            }
+                            return new Thread(task);
+                        })) {
+            starved.add(List.of(raw("a", "x".repeat(200))));
+            assertThat(settled.getCount()).isEqualTo(1);
+
+            hasThreads.set(true);
+            starved.add(List.of(raw("c", "1")));
+
+            assertThat(settled.await(30, TimeUnit.SECONDS)).isTrue();
+        }
+    }
+
+    @Test
+    void settlesInTheOrderOfKeysAndOnlyWhatWasWrittenLast() throws RocksDBException {
+        pending.add(List.of(raw("b", "1"), raw("a", "1"), raw("c", "1")));
+        pending.add(List.of(raw("\u00e9", "1"), raw("b", "2"), deletion("c")));
+        for (int i = 99; i >= 10; i--) {
+            pending.add(List.of(raw("k" + i, "1"))); // so many that their hashes have another order
+        }
+        pending.drain();
+        assertThat(written).hasSize(1);
+        assertThat(written.getFirst())
+                .extracting(WriteBufferTest::text)
+                .hasSize(94)
+                .contains("a=1", "b=2", "c-", "k10=1", "\u00e9=1")
+                .isSorted();
+    }
+
+    @Test
+    void ofAKeyThatABatchHasTwiceTheLastCounts() throws RocksDBException {
+        pending.add(List.of(raw("a", "1")));
+        pending.add(List.of(raw("a", "2"), raw("b", "1"), raw("a", "3"), deletion("b")));
+        assertThat(find("a")).isEqualTo("a=3");
+        assertThat(find("b")).isEqualTo("b-");
+        pending.drain();
+        assertThat(written.getFirst())
+                .extracting(WriteBufferTest::text)
+                .containsExactly("a=3", "b-");
+    }
+
+    @Test
+    void findsWhatIsWrittenUntilItIsSettled() throws RocksDBException {
+        pending.add(List.of(raw("a", "1"), deletion("b")));
+        assertThat(find("a")).isEqualTo("a=1");
+        assertThat(find("b")).isEqualTo("b-");
+        assertThat(find("c")).isNull();
+        assertThat(pending.find(ColumnFamily.CAS, Bytes.utf8("a"))).isNull();
+        pending.drain();
+        assertThat(find("a")).isNull();
+        assertThat(find("b")).isNull();
+    }
+
+    @Test
+    void settlesNothingTwice() throws RocksDBException {
+        pending.add(List.of(raw("a", "1")));
+        pending.drain();
+        pending.drain();
+        assertThat(written).hasSize(1);
+    }
+
+    @Test
+    void goesOnReadingAndRefusesWritesWhereRocksDbTakesNothing() throws RocksDBException {
+        pending =
+                new WriteBuffer(
+                        inOrder -> {
+                            throw new RocksDBException("no");
+                        },
+                        NEVER_ENOUGH);
+        pending.add(List.of(raw("a", "1")));
+        assertThatThrownBy(pending::drain).hasMessage("no");
+        assertThat(find("a")).isEqualTo("a=1");
+        assertThatThrownBy(() -> pending.add(List.of(raw("a", "2")))).hasMessage("no");
+        assertThatThrownBy(pending::drain).hasMessage("no");
+        assertThat(find("a")).isEqualTo("a=1");
+    }
+
+    @Test
+    void settlesAgainWhatAnErrorHasCutShort() throws RocksDBException {
+        AtomicBoolean tight = new AtomicBoolean(true);
+        pending =
+                new WriteBuffer(
+                        inOrder -> {
+                            if (tight.get()) {
+                                throw new OutOfMemoryError("thrown by this test");
+                            }
+                            written.add(inOrder);
+                        },
+                        NEVER_ENOUGH);
+        pending.add(List.of(raw("a", "1")));
+        assertThatThrownBy(pending::drain).isInstanceOf(OutOfMemoryError.class);
+        pending.add(List.of(raw("b", "1")));
+        assertThat(find("a")).isEqualTo("a=1");
+        tight.set(false);
+        pending.drain();
+        assertThat(written.stream().flatMap(List::stream))
+                .extracting(WriteBufferTest::text)
+                .containsExactly("a=1", "b=1");
+    }
+
+    /** Wherever it is cut short, and also once other batches have followed. */
+    @Test
+    void showsAndSettlesNothingOfABatchThatAnErrorHasCutShort() throws RocksDBException {
+        List<Mutation> batch = List.of(raw("a", "2"), raw("b", "2"), raw("a", "3"));
+        for (int looks = 0; looks < 2 * batch.size(); looks++) {
+            written.clear();
+            pending.add(List.of(raw("a", "1")));
+            List<Mutation> cutShort = failingAfter(looks, batch);
+            assertThatThrownBy(() -> pending.add(cutShort)).isInstanceOf(OutOfMemoryError.class);
+            assertThat(find("a")).isEqualTo("a=1");
+            assertThat(find("b")).isNull();
+
+            pending.add(List.of(raw("c", "1")));
+            assertThat(find("b")).isNull();
+            pending.drain();
+            assertThat(written.stream().flatMap(List::stream))
+                    .extracting(WriteBufferTest::text)
+                    .containsExactly("a=1", "c=1");
+        }
+    }
+
+    private static List<Mutation> failingAfter(int looks, List<Mutation> batch) {
+        return new AbstractList<>() {
+            private int left = looks;
+
+            @Override
+            public Mutation get(int index) {
+                if (left-- == 0) {
+                    throw new OutOfMemoryError("thrown by this test");
+                }
+                return batch.get(index);
+            }
+
+            @Override
+            public int size() {
+                return batch.size();
+            }
+        };
+    }
+
+    @Test
+    void losesNothingOfWritersThatComeAtTheSameTime() throws RocksDBException {
+        Map<Bytes, Long> rocks = new ConcurrentHashMap<>();
+        pending =
+                new WriteBuffer(
+                        inOrder ->
+                                inOrder.forEach(change -> rocks.put(change.key(), number(change))),
+                        100_000);
+        int keysOfEach = 50_000;
+        try (ExecutorService writers = Executors.newFixedThreadPool(4)) {
+            for (String writer : List.of("a", "b", "c", "d")) {
+                var _ =
+                        writers.submit(() -> {
+                            for (int i = 0; i < keysOfEach; i++) {
+                                pending.add(List.of(numbered(Bytes.utf8(writer + i), i)));
+                            }
+                            return true;
+                        });
+            }
+        }
+        pending.drain();
+        assertThat(rocks.size()).isEqualTo(4 * keysOfEach);
+    }
+
+    @Test
+    void readsAndWritesGoOnWhileItSettlesUntilThereIsTooMuch() throws Exception {
+        CountDownLatch settling = new CountDownLatch(1);
+        CountDownLatch goOn = new CountDownLatch(1);
+        pending =
+                new WriteBuffer(
+                        inOrder -> {
+                            settling.countDown();
+                            awaitQuietly(goOn);
+                            written.add(inOrder);
+                        },
+                        1_000);
+        pending.add(List.of(raw("a", "x".repeat(1_000)))); // enough
+        settling.await();
+        pending.add(List.of(raw("b", "y".repeat(2_000)))); // twice as much
+        assertThat(find("a")).startsWith("a=x");
+        assertThat(find("b")).startsWith("b=y");
+        FutureTask<Boolean> third =
+                new FutureTask<>(() -> {
+                    pending.add(List.of(raw("c", "1")));
+                    return true;
+                });
+        Thread writer = Thread.ofPlatform().start(third);
+        while (writer.getState() != Thread.State.BLOCKED) {
+            assertThat(third.isDone()).isFalse();
+            Thread.onSpinWait();
+        }
+        assertThat(find("c")).isNull();
+        goOn.countDown();
+        third.get();
+        pending.drain();
+        assertThat(written.stream().flatMap(List::stream))
+                .extracting(WriteBufferTest::text)
+                .endsWith("c=1");
+    }
+
+    /**
+     * Whoever has seen one record of a batch sees the others, wherever they are by then, and never
+     * what the same batch has written over.
+     */
+    @Test
+    void showsAllOfABatchAtOnceWhileItSettlesAgainAndAgain() throws Exception {
+        long seed = System.nanoTime();
+        Map<Bytes, Long> rocks = new ConcurrentHashMap<>();
+        pending =
+                new WriteBuffer(
+                        inOrder ->
+                                inOrder.forEach(change -> rocks.put(change.key(), number(change))),
+                        2_000);
+        AtomicBoolean done = new AtomicBoolean();
+        Random random = new Random(seed);
+        List<Bytes> keys = new ArrayList<>();
+        for (int i = 0; i < 10; i++) {
+            keys.add(Bytes.wrap(new byte[] {(byte) random.nextInt(), (byte) i}));
+        }
+        Future<?> reader = reader(keys, rocks, done);
+        for (long n = 1; n <= 200_000; n++) {
+            List<Mutation> batch = new ArrayList<>();
+            for (Bytes key : keys) {
+                batch.add(numbered(key, -n)); // written over at once
+                batch.add(numbered(key, n));
+            }
+            pending.add(batch);
+        }
+        done.set(true);
+        assertThatCode(reader::get).as("seed " + seed).doesNotThrowAnyException();
+    }
+
+    private Future<?> reader(List<Bytes> keys, Map<Bytes, Long> rocks, AtomicBoolean done) {
+        FutureTask<?> reading =
+                new FutureTask<>(
+                        () -> {
+                            long last = 0;
+                            for (int i = 0; !done.get(); i = (i + 7) % keys.size()) {
+                                Bytes key = keys.get(i);
+                                Mutation found = pending.find(ColumnFamily.RAW, key);
+                                long seen =
+                                        found == null ? rocks.getOrDefault(key, 0L) : number(found);
+                                assertThat(seen).isGreaterThanOrEqualTo(last);
+                                last = seen;
+                            }
+                        },
+                        null);
+        Thread.ofPlatform().daemon().start(reading);
+        return reading;
+    }
+
+    private static Mutation numbered(Bytes key, long number) {
+        byte[] value = ByteBuffer.allocate(Long.BYTES).putLong(number).array();
+        return new Mutation(ColumnFamily.RAW, key, value);
+    }
+
+    private static long number(Mutation change) {
+        byte[] stored = change.stored();
+        assertThat(stored).isNotNull();
+        return ByteBuffer.wrap(stored).getLong();
+    }
+
+    private static void awaitQuietly(CountDownLatch latch) {
+        try {
+            assertThat(latch.await(30, TimeUnit.SECONDS)).isTrue();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private @Nullable String find(String key) {
+        Mutation found = pending.find(ColumnFamily.RAW, Bytes.utf8(key));
+        return found == null ? null : text(found);
+    }
+
+    private static String text(Mutation change) {
+        String key = change.key().utf8();
+        byte[] stored = change.stored();
+        return stored == null ? key + "-" : key + "=" + Bytes.wrap(stored).utf8();
+    }
+
+    private static Mutation raw(String key, String value) {
+        return new Mutation(ColumnFamily.RAW, Bytes.utf8(key), Bytes.utf8(value).toByteArray());
+    }
+
+    private static Mutation deletion(String key) {
+        return new Mutation(ColumnFamily.RAW, Bytes.utf8(key), null);
+    }
+}

@@ -1,0 +1,303 @@
+package io.flaredb.storage.datadir;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Command;
+import io.flaredb.storage.ChildProcess;
+import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.DataDirectoryInUseException;
+import io.flaredb.storage.DataDirectoryUnusableException;
+import io.flaredb.storage.DirectoryCopy;
+import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.RawStore;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.cache.RowCache;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.StateKey;
+import io.flaredb.storage.meta.StateValue;
+import io.flaredb.storage.raftlog.HardState;
+import io.flaredb.storage.raftlog.RaftLog;
+import io.flaredb.storage.rocks.RocksStore;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.rocksdb.Options;
+import org.rocksdb.RocksDB;
+
+/** Which folders a store can be opened in, and that the others are left alone. */
+final class DataDirectoryTest {
+    private static final StorageOptions OPTIONS = EngineTest.SMALL;
+
+    @TempDir Path dir;
+
+    @Test
+    void createsAStoreInAnAbsentFolder() {
+        Path absent = dir.resolve("a/b");
+        StorageEngine.open(absent, OPTIONS).close();
+        StorageEngine.open(absent, OPTIONS).close();
+    }
+
+    @Test
+    void deletesWhatACrashLeftInStaging() throws Exception {
+        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
+            Files.writeString(engine.replicas().staging("in-1").resolve("cas-0.table"), "half");
+        }
+        StorageEngine.open(dir, OPTIONS).close();
+        assertThat(dir.resolve("staging")).doesNotExist();
+    }
+
+    @Test
+    void touchesNothingInAnotherFolderThatHasComeToItsPath() throws Exception {
+        Path here = dir.resolve("here");
+        Path other = dir.resolve("other");
+        try (StorageEngine used = StorageEngine.open(other, OPTIONS)) {
+            used.putRegion(EngineTest.REGION, new byte[1]);
+            used.replicas().flush();
+        }
+        String[] before = other.toFile().list();
+        assertThat(before).anyMatch(name -> name.endsWith(".sst"));
+        StorageEngine engine = StorageEngine.open(here, OPTIONS);
+        engine.checkFolder();
+
+        Files.move(here, dir.resolve("away"));
+        Files.move(other, here);
+
+        assertThatThrownBy(engine::checkFolder)
+                .isInstanceOf(DataCorruptionException.class)
+                .hasMessageContaining("is another one than when it was opened");
+        engine.close();
+        assertThat(here.toFile().list()).containsExactlyInAnyOrder(before);
+    }
+
+    @Test
+    void hasExactlyItsColumnFamilies() throws Exception {
+        StorageEngine.open(dir, OPTIONS).close();
+        try (Options options = new Options()) {
+            assertThat(RocksDB.listColumnFamilies(options, dir.toString()))
+                    .extracting(Bytes::of)
+                    .extracting(Bytes::utf8)
+                    .containsExactlyInAnyOrder("default", "cas", "raft_state", "requests");
+        }
+    }
+
+    @Test
+    void refusesAFolderWithForeignFiles() throws Exception {
+        Files.writeString(dir.resolve("holiday.jpg"), "x");
+        assertUnusable("is not empty and not FlareDB's: it holds holiday.jpg");
+        assertThat(dir.toFile().list()).containsExactly("holiday.jpg");
+    }
+
+    @Test
+    void refusesARocksDbOfSomeoneElse() throws Exception {
+        try (Options options = new Options().setCreateIfMissing(true);
+                RocksDB other = RocksDB.open(options, dir.toString())) {
+            other.put(new byte[] {1}, new byte[] {2});
+        }
+        assertUnusable("is not empty and not FlareDB's");
+        assertThat(dir.resolve(DataDirectory.CLAIM)).doesNotExist();
+    }
+
+    @Test
+    void namesAnUnknownColumnFamily() {
+        StorageEngine.open(dir, OPTIONS).close();
+        RawStore.addFamily(dir, "surprise");
+        assertUnusable("has the unknown column family surprise");
+    }
+
+    @Test
+    void namesAnUnknownColumnFamilyOfARocksDbOfSomeoneElse() throws Exception {
+        try (Options options = new Options().setCreateIfMissing(true)) {
+            RocksDB.open(options, dir.toString()).close();
+        }
+        RawStore.addFamily(dir, "surprise");
+        assertUnusable("has the unknown column family surprise");
+    }
+
+    @Test
+    void refusesAFileInPlaceOfAFolder() throws Exception {
+        Path file = Files.writeString(dir.resolve("file"), "x");
+        assertThatThrownBy(() -> StorageEngine.open(file, OPTIONS))
+                .isInstanceOf(DataDirectoryUnusableException.class)
+                .hasMessage("data folder %s is not a directory".formatted(file));
+        assertThatThrownBy(() -> StorageEngine.open(file.resolve("below"), OPTIONS))
+                .isInstanceOf(DataDirectoryUnusableException.class)
+                .hasMessageContaining(file.toString());
+    }
+
+    @Test
+    void takesOverTermsAndVotesOfFormat6() {
+        RegionId region = new RegionId(7);
+        byte[] vote = "me".getBytes(StandardCharsets.UTF_8);
+        StorageEngine.open(dir, OPTIONS).close();
+        RawStore.put(
+                dir,
+                ColumnFamily.RAFT_STATE,
+                Bytes.wrap(new StateKey(region, StateKey.Kind.HARD_STATE).encode()),
+                ByteBuffer.allocate(Long.BYTES + vote.length).putLong(3).put(vote).array());
+        setFormat(6);
+        for (int opened = 0; opened < 2; opened++) {
+            try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
+                assertThat(engine.replicas().log(region).hardState())
+                        .isEqualTo(new HardState(3, "me"));
+            }
+        }
+    }
+
+    @Test
+    void refusesANewerFormat() {
+        StorageEngine.open(dir, OPTIONS).close();
+        setFormat(8);
+        assertUnusable("has format 8: this FlareDB reads formats 6 and 7");
+    }
+
+    @Test
+    void completesAStoreWhoseCreationWasInterrupted() {
+        try (DataDirectory folder = DataDirectory.hold(dir)) {
+            assertThat(folder.hasDatabase()).isFalse(); // nothing but the claim
+        }
+        StorageEngine.open(dir, OPTIONS).close();
+    }
+
+    @Test
+    void completesAStoreWithSomeColumnFamilies() {
+        try (DataDirectory folder = DataDirectory.hold(dir);
+                RocksStore database = RocksStore.open(folder, OPTIONS, new RowCache(0))) {
+            database.createFamily(ColumnFamily.CAS);
+        }
+        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
+            engine.apply(
+                    EngineTest.REGION,
+                    List.of(new Command.CompareAndSwap(Bytes.utf8("k"), 0, Bytes.EMPTY)));
+        }
+    }
+
+    @Test
+    void stopsWhenAColumnFamilyIsGone() {
+        StorageEngine.open(dir, OPTIONS).close();
+        RawStore.dropFamily(dir, ColumnFamily.CAS);
+        assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
+                .isInstanceOf(DataCorruptionException.class)
+                .hasMessage("data folder %s has lost the column family cas".formatted(dir));
+    }
+
+    @Test
+    void refusesRecordsWithoutAFormat() {
+        RawStore.put(dir, ColumnFamily.RAW, Bytes.utf8("k"), new byte[] {1});
+        assertUnusable("holds records that no FlareDB store has written");
+    }
+
+    @Test
+    void refusesAFolderThatRocksDbWouldNotFindAgain() {
+        Path folder = dir.resolve("\uD83D\uDE80");
+        assertThatThrownBy(() -> StorageEngine.open(folder, OPTIONS))
+                .isInstanceOf(DataDirectoryUnusableException.class)
+                .hasMessageContaining(folder.toString())
+                .hasMessageContaining("beyond U+FFFF");
+        assertThat(folder).doesNotExist();
+    }
+
+    @Test
+    void keepsTheLogsOfAStoreThatHasLostAllElse(@TempDir Path killed) throws Exception {
+        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
+            RaftLog.Entry entry = new RaftLog.Entry(new byte[] {1}, false);
+            engine.replicas().log(EngineTest.REGION).append(1, List.of(entry));
+            DirectoryCopy.make(dir, killed);
+        }
+        try (var logs = Files.newDirectoryStream(killed, "*.log")) {
+            for (Path log : logs) {
+                Files.write(log, new byte[0]);
+            }
+        }
+        for (int attempt = 0; attempt < 2; attempt++) {
+            assertThatThrownBy(() -> StorageEngine.open(killed, OPTIONS))
+                    .isInstanceOf(DataCorruptionException.class)
+                    .hasMessageContaining("it has logs of regions, but nothing else of them");
+        }
+    }
+
+    @Test
+    void stopsWhenTheRootFileIsGone() throws Exception {
+        StorageEngine.open(dir, OPTIONS).close();
+        StorageEngine.open(dir, OPTIONS).close(); // flushes the log into tables
+        Files.delete(dir.resolve("CURRENT"));
+        assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
+                .isInstanceOf(DataCorruptionException.class)
+                .hasMessageContaining(dir.toString())
+                .hasMessageContaining("no CURRENT");
+    }
+
+    @Test
+    void refusesAFolderThisProcessHasOpen() throws Exception {
+        Path link = Files.createSymbolicLink(dir.resolveSibling(dir.getFileName() + "-link"), dir);
+        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
+            for (Path path : List.of(dir, link)) {
+                assertThatThrownBy(() -> StorageEngine.open(path, OPTIONS))
+                        .isInstanceOf(DataDirectoryInUseException.class)
+                        .hasMessage("data folder %s is in use by this process".formatted(dir));
+            }
+            engine.putRegion(EngineTest.REGION, new byte[0]);
+        } finally {
+            Files.delete(link);
+        }
+        StorageEngine.open(dir, OPTIONS).close();
+    }
+
+    /** Each class loader has its own idea of which folders are open. */
+    @Test
+    void refusesAFolderThatAnotherClassLoaderOfThisProcessHasOpen() throws Exception {
+        StorageEngine.open(dir, OPTIONS).close();
+        try (FileChannel claim =
+                FileChannel.open(dir.resolve(DataDirectory.CLAIM), StandardOpenOption.WRITE)) {
+            claim.lock();
+            for (int attempt = 0; attempt < 2; attempt++) {
+                assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
+                        .isInstanceOf(DataDirectoryInUseException.class)
+                        .hasMessage("data folder %s is in use by this process".formatted(dir));
+            }
+        }
+        StorageEngine.open(dir, OPTIONS).close();
+    }
+
+    @Test
+    @Timeout(120)
+    void refusesAFolderAnotherProcessHasOpen(@TempDir Path temp) throws Exception {
+        try (ChildProcess child = ChildProcess.writingTo(dir, temp)) {
+            assertThat(child.acknowledged()).isEqualTo(1);
+            for (int attempt = 0; attempt < 2; attempt++) {
+                assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
+                        .isInstanceOf(DataDirectoryInUseException.class)
+                        .hasMessage("data folder %s is in use by another process".formatted(dir));
+            }
+            assertThat(child.acknowledged()).isEqualTo(2);
+        }
+        StorageEngine.open(dir, OPTIONS).close();
+    }
+
+    private void setFormat(int version) {
+        RawStore.put(
+                dir,
+                ColumnFamily.RAFT_STATE,
+                Bytes.wrap(StateKey.FORMAT.encode()),
+                StateValue.ofU32(version));
+    }
+
+    private void assertUnusable(String message) {
+        assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
+                .isInstanceOf(DataDirectoryUnusableException.class)
+                .hasMessageStartingWith("data folder " + dir)
+                .hasMessageContaining(message);
+        assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS)) // and is not held
+                .isInstanceOf(DataDirectoryUnusableException.class);
+    }
+}

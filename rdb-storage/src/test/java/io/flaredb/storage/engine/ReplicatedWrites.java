@@ -1,0 +1,84 @@
+package io.flaredb.storage.engine;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Command;
+import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.raftlog.HardState;
+import io.flaredb.storage.raftlog.RaftLog;
+import java.nio.file.Path;
+import java.util.List;
+
+/**
+ * A process that replicates to itself until it is killed: logs an entry, says so, applies it to
+ * memory. Each entry puts its index under one key of each kind, and some weight so that memory
+ * fills and is flushed now and then.
+ */
+final class ReplicatedWrites {
+    static final RegionId REGION = new RegionId(7);
+    static final Bytes RAW_KEY = Bytes.utf8("raw");
+    static final Bytes CAS_KEY = Bytes.utf8("cas");
+    private static final int PADDING_BYTES = 4_096;
+
+    private ReplicatedWrites() {}
+
+    public static void main(String[] args) {
+        try (StorageEngine engine = StorageEngine.open(Path.of(args[0]), EngineTest.SMALL)) {
+            ReplicaStorage replicas = engine.replicas();
+            RaftLog log = replicas.log(REGION);
+            log.save(new HardState(Long.parseLong(args[1]), "voted"));
+            System.out.println("vote " + args[1]);
+            replay(engine, log);
+            for (long index = log.lastIndex() + 1; !System.out.checkError(); index++) {
+                log.append(index, List.of(entry(index)));
+                System.out.println("entry " + index);
+                apply(engine, index);
+                if (index % 100 == 0) {
+                    log.truncatePrefix(applied(replicas.flushedIndex(REGION)) + 1);
+                }
+            }
+        }
+    }
+
+    static RaftLog.Entry entry(long index) {
+        return new RaftLog.Entry(Long.toString(index).getBytes(UTF_8), false);
+    }
+
+    /** Applies what a crash has taken back. */
+    static void replay(StorageEngine engine, RaftLog log) {
+        for (long i = applied(engine.appliedIndex(REGION)) + 1; i <= log.lastIndex(); i++) {
+            byte[] stored = log.read(i);
+            if (stored == null || Long.parseLong(new String(stored, UTF_8)) != i) {
+                throw new AssertionError("entry " + i + " is lost");
+            }
+            apply(engine, i);
+        }
+    }
+
+    /** Two commands for an entry, in one batch: the first at twice its index less one. */
+    private static void apply(StorageEngine engine, long index) {
+        Bytes value = Bytes.utf8(Long.toString(index));
+        CasValue record = engine.getVersioned(CAS_KEY);
+        long version = record == null ? 0 : record.version();
+        RawEntry padding =
+                new RawEntry(
+                        Bytes.utf8("padding" + index % 100), Bytes.wrap(new byte[PADDING_BYTES]));
+        try (StorageBatch batch = engine.replicas().newBatch()) {
+            batch.apply(
+                    REGION,
+                    2 * index - 1,
+                    new Command.RawPutAll(List.of(new RawEntry(RAW_KEY, value), padding)));
+            batch.apply(REGION, 2 * index, new Command.CompareAndSwap(CAS_KEY, version, value));
+            batch.commit();
+        }
+    }
+
+    /** The entry whose commands were the last to be applied. */
+    static long applied(long appliedIndex) {
+        return appliedIndex / 2;
+    }
+}

@@ -1,0 +1,87 @@
+package io.flaredb.storage.engine;
+
+import static org.awaitility.Awaitility.await;
+import static org.junit.jupiter.api.Assertions.fail;
+import static org.junit.jupiter.api.Assumptions.abort;
+
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * A disk in memory that can be filled. Where mounting is not permitted the test is skipped, or
+ * fails if strict.
+ */
+final class SmallDisk implements AutoCloseable {
+    private final Path mountPoint;
+
+    private SmallDisk(Path mountPoint) {
+        this.mountPoint = mountPoint;
+    }
+
+    static SmallDisk mount(Path mountPoint, int mebibytes) throws Exception {
+        Files.createDirectories(mountPoint);
+        if (run("mount", "-t", "tmpfs", "-o", "size=" + mebibytes + "m", "tmpfs", mountPoint)
+                != 0) {
+            String missing = "no permission to mount a tmpfs";
+            if (Boolean.getBoolean("flaredb.it.strict")) {
+                fail(missing);
+            }
+            abort(missing);
+        }
+        return new SmallDisk(mountPoint);
+    }
+
+    Path path() {
+        return mountPoint;
+    }
+
+    /** Leaves about so many bytes free: others may be writing at the same time. */
+    void fillUpTo(long freeBytes) throws IOException {
+        byte[] chunk = new byte[16 * 1024];
+        try (OutputStream ballast =
+                Files.newOutputStream(Files.createTempFile(mountPoint, "ballast", ""))) {
+            while (mountPoint.toFile().getUsableSpace() > freeBytes) {
+                ballast.write(chunk);
+            }
+        } catch (IOException full) {
+            if (mountPoint.toFile().getUsableSpace() > chunk.length) {
+                throw full;
+            }
+        }
+    }
+
+    /** Takes away what filled it. */
+    void makeRoom() throws IOException {
+        try (var ballast = Files.newDirectoryStream(mountPoint, "ballast*")) {
+            for (Path file : ballast) {
+                Files.delete(file);
+            }
+        }
+    }
+
+    /** Fails if a file on it stays open; for a moment the disk may be busy without that. */
+    @Override
+    public void close() {
+        await("unmounting " + mountPoint)
+                .pollInSameThread()
+                .atMost(30, TimeUnit.SECONDS)
+                .until(() -> run("umount", mountPoint) == 0);
+    }
+
+    private static int run(Object... command) throws Exception {
+        Process process =
+                new ProcessBuilder(Arrays.stream(command).map(Object::toString).toList())
+                        .redirectErrorStream(true)
+                        .redirectOutput(ProcessBuilder.Redirect.DISCARD)
+                        .start();
+        if (!process.waitFor(30, TimeUnit.SECONDS)) {
+            process.destroyForcibly();
+            throw new IOException(command[0] + " does not end");
+        }
+        return process.exitValue();
+    }
+}

@@ -1,0 +1,157 @@
+package io.flaredb.storage.raftlog;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.storage.RegionId;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.rocksdb.RocksDBException;
+
+/** Changes drawn from a seed, with restarts, kills and power losses in between. */
+class SegmentedLogModelTest {
+    private static final int SEGMENT_BYTES = 8_192;
+    private static final int REGIONS = 12; // what a file begins with fills more than a sector
+    private static final int STEPS = 3_000;
+
+    @TempDir Path dir;
+    private final long seed = Long.getLong("flaredb.seed", System.nanoTime());
+    private final Random random = new Random(seed);
+    private final List<ModelLog> models = new ArrayList<>();
+    private SegmentedLog log;
+
+    @BeforeEach
+    void create() {
+        SegmentedLog.create(dir, SEGMENT_BYTES);
+        log = SegmentedLog.open(dir, SEGMENT_BYTES);
+        for (int i = 0; i < REGIONS; i++) {
+            models.add(new ModelLog());
+        }
+    }
+
+    @AfterEach
+    void close() {
+        log.close();
+    }
+
+    @Test
+    void holdsWhatListsWouldHold() {
+        System.out.println("seed " + seed);
+        try {
+            for (int step = 0; step < STEPS; step++) {
+                int region = Math.min(random.nextInt(REGIONS * 3), REGIONS - 1);
+                switch (random.nextInt(40)) {
+                    case 0 -> {
+                        log.close();
+                        log = SegmentedLog.open(dir, SEGMENT_BYTES);
+                        assertAll();
+                    }
+                    case 1 -> loseMachineDuringChange(region);
+                    default -> models.set(region, change(region));
+                }
+            }
+            assertAll();
+        } catch (Exception | AssertionError e) {
+            throw new AssertionError("seed " + seed, e);
+        }
+    }
+
+    private RegionLogIndex entries(int region) {
+        return log.entries(new RegionId(region + 1));
+    }
+
+    private void assertAll() {
+        for (int region = 0; region < REGIONS; region++) {
+            models.get(region).assertIs(log, entries(region));
+        }
+    }
+
+    /** Returns what a region's log is to be afterwards. */
+    private ModelLog change(int region) throws RocksDBException {
+        ModelLog next = models.get(region).copy();
+        RegionLogIndex entries = entries(region);
+        long length = next.last() + 1 - next.first();
+        switch (random.nextInt(20)) {
+            case 0 -> {
+                long kept = next.first() + 1 + random.nextInt((int) length + 3);
+                log.cutPrefix(entries, kept);
+                next.cutPrefix(kept);
+            }
+            case 1 -> {
+                long kept = next.last() - random.nextInt((int) length + 1);
+                log.cutSuffix(entries, kept);
+                next.cutSuffix(kept);
+            }
+            case 2 -> {
+                if (random.nextInt(10) == 0) {
+                    long start = next.first() + 1 + random.nextInt(1_000);
+                    log.reset(entries, start);
+                    next.reset(start);
+                }
+            }
+            case 3 -> {
+                HardState state =
+                        new HardState(random.nextInt(100), random.nextBoolean() ? "" : "me");
+                log.save(entries, state);
+                next.save(state);
+            }
+            default -> {
+                List<RaftLog.Entry> added = newEntries();
+                log.append(entries, added, () -> {});
+                next.append(added);
+            }
+        }
+        return next;
+    }
+
+    private List<RaftLog.Entry> newEntries() {
+        List<RaftLog.Entry> entries = new ArrayList<>();
+        for (int i = random.nextInt(4); i >= 0; i--) {
+            // Often of the same length, so that what is left of one fits in with another.
+            byte[] bytes = new byte[random.nextInt(3) == 0 ? random.nextInt(900) : 88];
+            random.nextBytes(bytes);
+            entries.add(new RaftLog.Entry(bytes, random.nextInt(10) == 0));
+        }
+        return entries;
+    }
+
+    /** Of an append a part may be there, of all other changes all or nothing. */
+    private void loseMachineDuringChange(int region) throws Exception {
+        Path folder = dir.resolve(SegmentedLog.FOLDER);
+        List<String> needed = names(folder);
+        TornFiles files = new TornFiles(folder);
+        ModelLog before = models.get(region);
+        ModelLog after = change(region);
+        models.set(region, after);
+        log.close();
+        if (names(folder).containsAll(needed)) { // else all was synced before a file went
+            files.tear(random);
+        }
+        log = SegmentedLog.open(dir, SEGMENT_BYTES);
+        RegionLogIndex found = entries(region);
+        if (found.firstIndex() != after.first()
+                || found.lastIndex() > after.last()
+                || !found.hardState().equals(after.hardState())) {
+            models.set(region, before);
+        } else if (found.lastIndex() < after.last()) {
+            assertThat(found.lastIndex()).isGreaterThanOrEqualTo(before.last());
+            after.cutSuffix(found.lastIndex());
+        }
+        assertAll();
+    }
+
+    private static List<String> names(Path folder) throws Exception {
+        try (Stream<Path> files = Files.list(folder)) {
+            return files.map(file -> file.getFileName().toString())
+                    .filter(name -> name.endsWith(".log"))
+                    .toList();
+        }
+    }
+}

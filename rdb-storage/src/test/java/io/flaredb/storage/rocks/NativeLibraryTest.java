@@ -1,0 +1,35 @@
+package io.flaredb.storage.rocks;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.nio.file.Path;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class NativeLibraryTest {
+    /** Else a server that is told to stop while it starts would go on. */
+    @Test
+    void isLoadedWithoutLosingAnInterrupt(@TempDir Path temp) throws Exception {
+        Process first = // it is loaded once in a process
+                new ProcessBuilder(
+                                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                                "--enable-native-access=ALL-UNNAMED",
+                                "-Djava.io.tmpdir=" + temp,
+                                "-cp",
+                                System.getProperty("java.class.path"),
+                                NativeLibraryTest.class.getName())
+                        .redirectError(ProcessBuilder.Redirect.INHERIT)
+                        .start();
+
+        assertThat(new String(first.getInputStream().readAllBytes(), UTF_8)).isEqualTo("true");
+        assertThat(first.waitFor()).isZero();
+    }
+
+    @SuppressWarnings("SystemOut") // the answer
+    public static void main(String[] arguments) {
+        Thread.currentThread().interrupt();
+        NativeLibrary.require(Path.of("any"));
+        System.out.print(Thread.interrupted());
+    }
+}
