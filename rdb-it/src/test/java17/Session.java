@@ -6,7 +6,7 @@ import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.KeyValue;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.VersionedValue;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -54,7 +54,7 @@ public class Session {
         try {
             FlareDb.openEmbedded(Path.of("never-made"));
             throw new AssertionError("opened an embedded store without its module");
-        } catch (RefusedException e) {
+        } catch (RequestRejectedException e) {
             int java = Runtime.version().feature();
             expect(
                     java < 25

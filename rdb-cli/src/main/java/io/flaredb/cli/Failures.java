@@ -5,7 +5,7 @@ import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.rpc.CannotListenException;
 import io.flaredb.server.placement.PdException;
@@ -91,7 +91,7 @@ final class Failures {
     private static ExitCode exitCode(FlareDbException failure) {
         return switch (failure) { // no default: a new kind must be given its exit code
             case InvalidRequestException e -> ExitCode.USAGE;
-            case RefusedException e -> ExitCode.FAILED;
+            case RequestRejectedException e -> ExitCode.FAILED;
             case CorruptionException e -> ExitCode.FAILED;
             case UnavailableException e -> ExitCode.UNAVAILABLE;
             case OutcomeUnknownException e -> ExitCode.OUTCOME_UNKNOWN;

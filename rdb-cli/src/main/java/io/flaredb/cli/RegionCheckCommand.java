@@ -2,8 +2,8 @@ package io.flaredb.cli;
 
 import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
+import io.flaredb.client.ConsistencyReport;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.RegionCheck;
 import io.flaredb.client.RegionInfo;
 import io.flaredb.client.UnavailableException;
 import java.time.Duration;
@@ -42,7 +42,7 @@ final class RegionCheckCommand extends ClientCommand {
 
     @Override
     ExitCode run(FlareDb db, Output output) {
-        List<RegionCheck> checks =
+        List<ConsistencyReport> checks =
                 region != null
                         ? List.of(db.cluster().checkRegion(region))
                         : checkAll(db.cluster().regions(), db.cluster()::checkRegion);
@@ -60,19 +60,21 @@ final class RegionCheckCommand extends ClientCommand {
     }
 
     /** A region that cannot be checked must not hide what is wrong with another. */
-    static List<RegionCheck> checkAll(List<RegionInfo> regions, LongFunction<RegionCheck> check) {
-        List<RegionCheck> checks = new ArrayList<>();
+    static List<ConsistencyReport> checkAll(
+            List<RegionInfo> regions, LongFunction<ConsistencyReport> check) {
+        List<ConsistencyReport> checks = new ArrayList<>();
         for (RegionInfo each : regions) {
             try {
                 checks.add(check.apply(each.id()));
             } catch (UnavailableException e) {
                 checks.add(
-                        new RegionCheck(
+                        new ConsistencyReport(
                                 each.id(),
                                 0,
                                 each.peerStoreIds().stream()
-                                        .<RegionCheck.Replica>map(store ->
-                                                new RegionCheck.Missing(store, e.getMessage()))
+                                        .<ConsistencyReport.Replica>map(store ->
+                                                new ConsistencyReport.Missing(
+                                                        store, e.getMessage()))
                                         .toList()));
             }
         }
@@ -80,17 +82,17 @@ final class RegionCheckCommand extends ClientCommand {
     }
 
     /** What is wrong; null: nothing. */
-    static @Nullable CommandException complaint(List<RegionCheck> checks) {
+    static @Nullable CommandException complaint(List<ConsistencyReport> checks) {
         Set<String> complaints = new LinkedHashSet<>();
         boolean differ = false;
-        for (RegionCheck check : checks) {
+        for (ConsistencyReport check : checks) {
             String name = "region " + Long.toUnsignedString(check.regionId());
             if (differ(check)) {
                 differ = true;
                 complaints.add(name + ": its replicas differ");
             }
-            for (RegionCheck.Replica replica : check.replicas()) {
-                if (replica instanceof RegionCheck.Missing(long storeId, String reason)) {
+            for (ConsistencyReport.Replica replica : check.replicas()) {
+                if (replica instanceof ConsistencyReport.Missing(long storeId, String reason)) {
                     String which =
                             check.index() == 0
                                     ? ": no replica was looked at: "
@@ -109,35 +111,36 @@ final class RegionCheckCommand extends ClientCommand {
     }
 
     /** Whether those that were looked at hold different things. */
-    static boolean differ(RegionCheck check) {
+    static boolean differ(ConsistencyReport check) {
         return check.replicas().stream()
-                        .filter(RegionCheck.Computed.class::isInstance)
-                        .map(RegionCheck.Computed.class::cast)
+                        .filter(ConsistencyReport.Computed.class::isInstance)
+                        .map(ConsistencyReport.Computed.class::cast)
                         .map(each ->
-                                new RegionCheck.Computed(
+                                new ConsistencyReport.Computed(
                                         0, each.checksum(), each.rawRecords(), each.casRecords()))
                         .distinct()
                         .count()
                 > 1;
     }
 
-    static Table table(List<RegionCheck> checks) {
+    static Table table(List<ConsistencyReport> checks) {
         Table table = new Table("REGION", "INDEX", "STORE", "CHECKSUM", "RAW", "CAS", "RESULT");
-        for (RegionCheck check : checks) {
+        for (ConsistencyReport check : checks) {
             String compared = differ(check) ? "differs" : "same";
-            for (RegionCheck.Replica replica : check.replicas()) {
+            for (ConsistencyReport.Replica replica : check.replicas()) {
                 List<String> row = new ArrayList<>();
                 row.add(Long.toUnsignedString(check.regionId()));
                 row.add(Long.toUnsignedString(check.index()));
                 row.add(Long.toUnsignedString(replica.storeId()));
                 switch (replica) {
-                    case RegionCheck.Computed computed -> {
+                    case ConsistencyReport.Computed computed -> {
                         row.add(HexFormat.of().toHexDigits(computed.checksum()));
                         row.add(Long.toUnsignedString(computed.rawRecords()));
                         row.add(Long.toUnsignedString(computed.casRecords()));
                         row.add(compared);
                     }
-                    case RegionCheck.Missing missing -> row.addAll(List.of("-", "-", "-", "none"));
+                    case ConsistencyReport.Missing missing ->
+                            row.addAll(List.of("-", "-", "-", "none"));
                 }
                 table.add(row);
             }
@@ -145,9 +148,9 @@ final class RegionCheckCommand extends ClientCommand {
         return table;
     }
 
-    static JsonObject json(List<RegionCheck> checks) {
+    static JsonObject json(List<ConsistencyReport> checks) {
         JsonArray regions = new JsonArray();
-        for (RegionCheck check : checks) {
+        for (ConsistencyReport check : checks) {
             JsonObject json = new JsonObject();
             json.add("id", Output.unsigned(check.regionId()));
             json.addProperty("consistent", consistent(List.of(check)));
@@ -164,22 +167,22 @@ final class RegionCheckCommand extends ClientCommand {
     }
 
     /** Null: none differ, but some were not looked at. */
-    private static @Nullable Boolean consistent(List<RegionCheck> checks) {
-        return checks.stream().allMatch(RegionCheck::isConsistent)
+    private static @Nullable Boolean consistent(List<ConsistencyReport> checks) {
+        return checks.stream().allMatch(ConsistencyReport::isConsistent)
                 ? Boolean.TRUE
                 : checks.stream().anyMatch(RegionCheckCommand::differ) ? Boolean.FALSE : null;
     }
 
-    private static JsonObject json(RegionCheck.Replica replica) {
+    private static JsonObject json(ConsistencyReport.Replica replica) {
         JsonObject json = new JsonObject();
         json.add("store", Output.unsigned(replica.storeId()));
         switch (replica) {
-            case RegionCheck.Computed computed -> {
+            case ConsistencyReport.Computed computed -> {
                 json.addProperty("checksum", HexFormat.of().toHexDigits(computed.checksum()));
                 json.add("raw_records", Output.unsigned(computed.rawRecords()));
                 json.add("cas_records", Output.unsigned(computed.casRecords()));
             }
-            case RegionCheck.Missing missing -> json.addProperty("missing", missing.reason());
+            case ConsistencyReport.Missing missing -> json.addProperty("missing", missing.reason());
         }
         return json;
     }

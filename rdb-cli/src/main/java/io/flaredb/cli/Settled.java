@@ -3,8 +3,8 @@ package io.flaredb.cli;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.Resolution;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.WriteOutcome;
 import java.util.function.Supplier;
 
 /**
@@ -22,30 +22,32 @@ final class Settled {
             write.run();
         } catch (OutcomeUnknownException unknown) {
             switch (unknown.resolve()) {
-                case Resolution.Written _ -> {}
-                case Resolution.NotDone _ -> throw notDone(unknown);
-                case Resolution.WrittenInPart inPart ->
+                case WriteOutcome.Written _ -> {}
+                case WriteOutcome.NotApplied _ -> throw notDone(unknown);
+                case WriteOutcome.PartiallyWritten inPart ->
                         throw new CommandException(
                                 ExitCode.FAILED,
                                 inPart.written().size()
                                         + " keys were written, "
-                                        + inPart.notDone().size()
+                                        + inPart.notWritten().size()
                                         + " of other regions were not and will not be: "
                                         + why(unknown));
-                case Resolution.Swap _, Resolution.Batch _ -> throw unknown;
+                case WriteOutcome.Swap _, WriteOutcome.Batch _ -> throw unknown;
             }
         }
     }
 
-    /** A conflict may be without its value, see {@link Resolution.Swap}. */
+    /** A conflict may be without its value, see {@link WriteOutcome.Swap}. */
     static CasResult swap(Supplier<CasResult> write) {
         try {
             return write.get();
         } catch (OutcomeUnknownException unknown) {
             return switch (unknown.resolve()) {
-                case Resolution.Swap(CasResult result) -> result;
-                case Resolution.NotDone _ -> throw notDone(unknown);
-                case Resolution.Written _, Resolution.WrittenInPart _, Resolution.Batch _ ->
+                case WriteOutcome.Swap(CasResult result) -> result;
+                case WriteOutcome.NotApplied _ -> throw notDone(unknown);
+                case WriteOutcome.Written _,
+                        WriteOutcome.PartiallyWritten _,
+                        WriteOutcome.Batch _ ->
                         throw unknown;
             };
         }
@@ -56,9 +58,9 @@ final class Settled {
             return write.get();
         } catch (OutcomeUnknownException unknown) {
             return switch (unknown.resolve()) {
-                case Resolution.Batch(CasBatchResult result) -> result;
-                case Resolution.NotDone _ -> throw notDone(unknown);
-                case Resolution.Written _, Resolution.WrittenInPart _, Resolution.Swap _ ->
+                case WriteOutcome.Batch(CasBatchResult result) -> result;
+                case WriteOutcome.NotApplied _ -> throw notDone(unknown);
+                case WriteOutcome.Written _, WriteOutcome.PartiallyWritten _, WriteOutcome.Swap _ ->
                         throw unknown;
             };
         }

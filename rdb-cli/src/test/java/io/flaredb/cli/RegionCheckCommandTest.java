@@ -3,9 +3,9 @@ package io.flaredb.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.RegionCheck;
-import io.flaredb.client.RegionCheck.Computed;
-import io.flaredb.client.RegionCheck.Missing;
+import io.flaredb.client.ConsistencyReport;
+import io.flaredb.client.ConsistencyReport.Computed;
+import io.flaredb.client.ConsistencyReport.Missing;
 import io.flaredb.client.RegionInfo;
 import io.flaredb.client.UnavailableException;
 import java.util.List;
@@ -14,10 +14,11 @@ import org.junit.jupiter.api.Test;
 
 /** What is said of replicas that agree, differ, or were not looked at. */
 class RegionCheckCommandTest {
-    private static final RegionCheck SAME =
-            new RegionCheck(2, 70, List.of(new Computed(1, -1, 5, 6), new Computed(3, -1, 5, 6)));
-    private static final RegionCheck DIFFERENT =
-            new RegionCheck(
+    private static final ConsistencyReport SAME =
+            new ConsistencyReport(
+                    2, 70, List.of(new Computed(1, -1, 5, 6), new Computed(3, -1, 5, 6)));
+    private static final ConsistencyReport DIFFERENT =
+            new ConsistencyReport(
                     9,
                     80,
                     List.of(
@@ -29,8 +30,8 @@ class RegionCheckCommandTest {
     void tellsReplicasThatDifferFromThoseThatWereNotLookedAt() {
         assertThat(RegionCheckCommand.differ(SAME)).isFalse();
         assertThat(RegionCheckCommand.differ(DIFFERENT)).isTrue();
-        RegionCheck down =
-                new RegionCheck(
+        ConsistencyReport down =
+                new ConsistencyReport(
                         1, 7, List.of(new Computed(1, 10, 5, 6), new Missing(2, "is down")));
         assertThat(RegionCheckCommand.differ(down)).isFalse();
         assertThat(down.isConsistent()).isFalse();
@@ -38,7 +39,7 @@ class RegionCheckCommandTest {
 
     @Test
     void aRegionThatCannotBeCheckedHidesNothingOfTheOthers() {
-        List<RegionCheck> checks =
+        List<ConsistencyReport> checks =
                 RegionCheckCommand.checkAll(
                         List.of(info(1), info(9)),
                         id -> {
@@ -50,7 +51,7 @@ class RegionCheckCommandTest {
 
         assertThat(checks)
                 .containsExactly(
-                        new RegionCheck(
+                        new ConsistencyReport(
                                 1,
                                 0,
                                 List.of(new Missing(4, "no leader"), new Missing(5, "no leader"))),
@@ -66,7 +67,7 @@ class RegionCheckCommandTest {
 
     @Test
     void saysApartFromADifferenceThatARegionCouldNotBeChecked() {
-        List<RegionCheck> checks =
+        List<ConsistencyReport> checks =
                 RegionCheckCommand.checkAll(
                         List.of(info(1)),
                         id -> {
@@ -94,8 +95,8 @@ class RegionCheckCommandTest {
 
     @Test
     void countsRecordsToo() {
-        RegionCheck counts =
-                new RegionCheck(
+        ConsistencyReport counts =
+                new ConsistencyReport(
                         1, 7, List.of(new Computed(1, 10, 5, 6), new Computed(2, 10, 5, 7)));
         assertThat(RegionCheckCommand.differ(counts)).isTrue();
     }

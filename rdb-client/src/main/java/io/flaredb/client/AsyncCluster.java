@@ -27,5 +27,5 @@ public interface AsyncCluster {
     CompletableFuture<Void> removePeer(long regionId, long storeId);
 
     /** See {@link Cluster#checkRegion}. */
-    CompletableFuture<RegionCheck> checkRegion(long regionId);
+    CompletableFuture<ConsistencyReport> checkRegion(long regionId);
 }

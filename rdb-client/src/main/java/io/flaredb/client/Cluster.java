@@ -10,7 +10,7 @@ import java.util.List;
  * {@link OutcomeUnknownException} it may have been done, or may still be: look at {@link #regions}.
  * A region that is asked for what is done already does nothing; for nonsense, say a new peer on a
  * store that there is not, it fails with {@link InvalidRequestException}; an embedded store, which
- * is alone, with {@link RefusedException}.
+ * is alone, with {@link RequestRejectedException}.
  */
 public interface Cluster {
     /** The cluster's id, drawn at random when it was made; unsigned, never 0. */
@@ -21,10 +21,10 @@ public interface Cluster {
 
     /**
      * Forgets a store that is gone for good, so that it is listed no more. Fails with {@link
-     * RefusedException} if it was heard of within ten seconds or still has a replica of a region,
-     * and while a region has no leader, unless none of its servers runs; nothing happens if it was
-     * removed before. If it fails with {@link OutcomeUnknownException} it may have been done: ask
-     * again.
+     * RequestRejectedException} if it was heard of within ten seconds or still has a replica of a
+     * region, and while a region has no leader, unless none of its servers runs; nothing happens if
+     * it was removed before. If it fails with {@link OutcomeUnknownException} it may have been
+     * done: ask again.
      */
     void removeStore(long storeId);
 
@@ -42,8 +42,8 @@ public interface Cluster {
 
     /**
      * Takes a region's replica on a store away, with its data there. The leader's own too: it hands
-     * leadership over first. Fails with {@link RefusedException} where too few of the others answer
-     * to be a majority without it. Nothing happens if the region has none there.
+     * leadership over first. Fails with {@link RequestRejectedException} where too few of the
+     * others answer to be a majority without it. Nothing happens if the region has none there.
      */
     void removePeer(long regionId, long storeId);
 
@@ -54,9 +54,9 @@ public interface Cluster {
      *
      * <p>Takes as long as reading all records: for large regions the client needs a timeout of
      * minutes. A leader that starts the check is looked for for 10 s at most. An embedded store has
-     * nothing to compare: it fails with {@link RefusedException}.
+     * nothing to compare: it fails with {@link RequestRejectedException}.
      */
-    RegionCheck checkRegion(long regionId);
+    ConsistencyReport checkRegion(long regionId);
 
     /** The same operations without blocking. */
     AsyncCluster async();

@@ -19,7 +19,7 @@ public final class CorruptionException extends FlareDbException {
     }
 
     @Override
-    CorruptionException seenFromHere() {
+    public CorruptionException withCallerStack() {
         return new CorruptionException(getMessage(), this);
     }
 }

@@ -1,6 +1,7 @@
 package io.flaredb.client;
 
-import io.flaredb.client.remote.RemoteBackend;
+import io.flaredb.client.factory.DefaultFlareDb;
+import io.flaredb.client.factory.EmbeddedLoader;
 import java.nio.file.Path;
 import java.util.Objects;
 
@@ -31,8 +32,7 @@ public interface FlareDb extends AutoCloseable {
      */
     static FlareDb connect(String pdAddress, FlareDbOptions options) {
         Objects.requireNonNull(options, "options");
-        return OpenFlareDb.open(
-                "flaredb-client-timer", timer -> new RemoteBackend(pdAddress, timer), options);
+        return DefaultFlareDb.connect(pdAddress, options);
     }
 
     /** {@link #openEmbedded(Path, FlareDbOptions)} with the defaults. */
@@ -46,8 +46,8 @@ public interface FlareDb extends AutoCloseable {
      *
      * @param dataDir its data folder, made if absent; of the same layout as the one of {@code
      *     flaredb dev}
-     * @throws RefusedException if the module is missing, Java is too old, or the folder is in use
-     *     or is not a FlareDB data folder
+     * @throws RequestRejectedException if the module is missing, Java is too old, or the folder is
+     *     in use or is not a FlareDB data folder
      * @throws UnavailableException if it does not start within minutes, or this thread is
      *     interrupted, whose flag stays set: then it may be opened again
      * @throws CorruptionException if it is damaged

@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
  *   <caption>What each kind says about the operation</caption>
  *   <tr><th>exception</th><th>had an effect?</th><th>worth repeating?</th></tr>
  *   <tr><td>{@link InvalidRequestException}</td><td>no</td><td>no</td></tr>
- *   <tr><td>{@link RefusedException}</td><td>no</td><td>after its reason is gone</td></tr>
+ *   <tr><td>{@link RequestRejectedException}</td><td>no</td><td>after its reason is gone</td></tr>
  *   <tr><td>{@link UnavailableException}</td><td>no</td><td>yes, unless this thread
  *       was interrupted</td></tr>
  *   <tr><td>{@link OutcomeUnknownException}</td><td>perhaps, perhaps later</td><td>after
@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  */
 public abstract sealed class FlareDbException extends RuntimeException
         permits InvalidRequestException,
-                RefusedException,
+                RequestRejectedException,
                 UnavailableException,
                 OutcomeUnknownException,
                 CorruptionException {
@@ -41,6 +41,10 @@ public abstract sealed class FlareDbException extends RuntimeException
         return message;
     }
 
-    /** The same failure with the stack of the calling thread; this one is its cause. */
-    abstract FlareDbException seenFromHere();
+    /**
+     * Returns an exception of the same type and message with the stack trace of the calling thread
+     * and this exception as its cause. Use it to rethrow the failure of a future, whose own stack
+     * trace belongs to a client thread. The blocking methods do this automatically.
+     */
+    public abstract FlareDbException withCallerStack();
 }

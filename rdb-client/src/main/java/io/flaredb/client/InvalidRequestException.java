@@ -18,7 +18,7 @@ public final class InvalidRequestException extends FlareDbException {
     }
 
     @Override
-    InvalidRequestException seenFromHere() {
+    public InvalidRequestException withCallerStack() {
         return new InvalidRequestException(getMessage(), this);
     }
 }

@@ -1,6 +1,6 @@
 package io.flaredb.client;
 
-import io.flaredb.client.retry.RetryLoop;
+import io.flaredb.client.concurrent.Futures;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
@@ -8,26 +8,31 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A write may have been sent, and its fate is not known: it may have happened, or may still happen.
- * The client has repeated it under the same number until its deadline, so that it happens at most
- * once. This is thrown at the deadline, when the client is closed or the calling thread interrupted
- * before there is an answer, when nobody remembers the number any more, and when a store refuses a
- * repeat for good, say because its disk is full by now. {@link #resolve} finds out.
+ * A write may have been sent, but its outcome is unknown: it may have been applied, or may still be
+ * applied later. It is applied at most once. Call {@link #resolve} to learn the outcome.
  *
- * <p>Of a raw batch over several regions this also says that part of it was written and part not.
+ * <p>The client retries a write with the same request ID and throws this exception if
  *
- * <p>Where nobody can be asked, {@link #resolve} throws anew: of a change of a region's members or
- * leader, of the removal of a store, and of an embedded store whose disk has failed or whose
- * program has no memory left, where the folder is to be opened again and the key to be read.
+ * <ul>
+ *   <li>the timeout expires, the client is closed or the calling thread is interrupted before a
+ *       response arrives;
+ *   <li>the region's deduplication record for the request has expired;
+ *   <li>a store permanently rejects a retry, for example because its disk has become full; or
+ *   <li>a batch put or range delete that spans several regions succeeded in only some of them.
+ * </ul>
+ *
+ * <p>Some operations cannot be resolved, and {@link #resolve} throws for them: a membership change,
+ * a leadership transfer, a store removal, and a write to an embedded store that has stopped after a
+ * disk failure or a JVM error. In the last case, reopen the data directory and read the key.
  */
 public final class OutcomeUnknownException extends FlareDbException {
     private static final long serialVersionUID = 1;
 
-    /** Null: there is nobody to ask. */
-    private final transient @Nullable Supplier<CompletableFuture<Resolution>> resolver;
+    /** Null if the outcome cannot be resolved. */
+    private final transient @Nullable Supplier<CompletableFuture<WriteOutcome>> resolver;
 
-    /** What {@link #resolveAsync} completes on; null: whichever thread has the answer. */
-    private transient volatile @Nullable Executor executor;
+    /** Completes the future of {@link #resolveAsync()}; null for the thread with the response. */
+    private final transient @Nullable Executor executor;
 
     public OutcomeUnknownException(String message) {
         this(message, null);
@@ -38,42 +43,58 @@ public final class OutcomeUnknownException extends FlareDbException {
     }
 
     /**
-     * @param resolver asks what became of the write, each time it is called anew; its futures fail
-     *     with this exception only. Null: nobody can be asked.
+     * Creates an exception that can be resolved.
+     *
+     * @param resolver looks up the outcome each time it is called; its futures fail only with an
+     *     {@code OutcomeUnknownException}. Null if the outcome cannot be resolved.
      */
     public OutcomeUnknownException(
             String message,
             @Nullable Throwable cause,
-            @Nullable Supplier<CompletableFuture<Resolution>> resolver) {
+            @Nullable Supplier<CompletableFuture<WriteOutcome>> resolver) {
+        this(message, cause, resolver, null);
+    }
+
+    private OutcomeUnknownException(
+            String message,
+            @Nullable Throwable cause,
+            @Nullable Supplier<CompletableFuture<WriteOutcome>> resolver,
+            @Nullable Executor executor) {
         super(message, cause);
         this.resolver = resolver;
+        this.executor = executor;
     }
 
     /**
-     * Asks what became of the write, and settles it: if it has not happened by now it never will,
-     * although requests may still be under way. Asks again where there is no answer, for as long as
-     * the client's timeout, and blocks meanwhile. May be repeated, also after it has thrown; once
-     * there is an answer it stays.
+     * Returns the outcome of the write and fences it: a write that has not been applied yet will
+     * never be applied, even if a request is still in flight. Blocks and retries for up to the
+     * client's timeout. This method may be called repeatedly, also after it has thrown; the outcome
+     * never changes once it is known.
      *
-     * <p>A batch over several regions is settled in each of them, see {@link
-     * Resolution.WrittenInPart}. Of an update this is about its last swap. After an interrupt the
-     * write goes on by itself, and this waits for it, until the thread is interrupted anew.
+     * <p>A write that spans several regions is resolved in each of them. For {@link CasKv#update},
+     * the outcome is that of the last compare-and-swap. After an interrupt the write continues in
+     * the background, and this method waits for it until the thread is interrupted again.
      *
-     * <p>Regions remember a write for ten minutes, unless they are told otherwise ({@code
-     * --remember-writes}), and can tell for five that one has never come: if they have forgotten it
-     * this throws, and says so.
+     * <p>By default a region retains deduplication records for ten minutes ({@code --session-ttl})
+     * and can prove for five minutes that a write never arrived. After that, this method throws.
      *
-     * @throws OutcomeUnknownException if it could not be found out
+     * @throws OutcomeUnknownException if the outcome could not be determined
      */
-    public Resolution resolve() {
-        boolean interrupted = Thread.interrupted(); // perhaps why nobody knows
+    public WriteOutcome resolve() {
+        boolean interrupted = Thread.interrupted(); // possibly the cause of this exception
         try {
-            return Blocking.await(asked());
+            return Futures.await(resolveAsync(Runnable::run));
         } catch (ExecutionException e) {
-            throw Blocking.here(e);
+            throw e.getCause() instanceof FlareDbException failure
+                    ? failure.withCallerStack()
+                    : new IllegalStateException(e.getCause());
         } catch (InterruptedException e) {
             interrupted = true;
-            throw anew("interrupted while finding out what became of a write: " + getMessage());
+            throw new OutcomeUnknownException(
+                    "interrupted while resolving a write: " + getMessage(),
+                    this,
+                    resolver,
+                    executor);
         } finally {
             if (interrupted) {
                 Thread.currentThread().interrupt();
@@ -82,57 +103,56 @@ public final class OutcomeUnknownException extends FlareDbException {
     }
 
     /**
-     * As {@link #resolve} without blocking: the future fails where that throws. It completes on the
-     * executor of {@link FlareDbOptions}.
+     * The non-blocking form of {@link #resolve}. The future completes on the executor of {@link
+     * FlareDbOptions}.
      */
-    public CompletableFuture<Resolution> resolveAsync() {
-        Executor handOver = executor;
-        if (handOver == null) {
-            return asked();
-        }
-        CompletableFuture<Resolution> result = new CompletableFuture<>();
-        asked().whenComplete((answer, error) -> Calls.handOver(result, answer, error, handOver));
-        return result;
-    }
-
-    /** As {@link #resolveAsync}, on whichever thread has the answer: nothing there may block. */
-    CompletableFuture<Resolution> asked() {
-        CompletableFuture<Resolution> asked =
-                resolver == null
-                        ? CompletableFuture.failedFuture(
-                                new OutcomeUnknownException(
-                                        "there is nobody to ask what became of it: " + getMessage(),
-                                        this))
-                        : resolver.get();
-        Executor handOver = executor;
-        return handOver == null
-                ? asked
-                : asked.whenComplete((answer, error) -> passOn(handOver, error));
+    public CompletableFuture<WriteOutcome> resolveAsync() {
+        return resolveAsync(executor == null ? Runnable::run : executor);
     }
 
     /**
-     * What the answer fails with was made where nobody knows the executor, and can be asked too.
+     * Like {@link #resolveAsync()}, but completes the future on the given executor. With a direct
+     * executor, dependent stages run on a network thread and must not block.
      */
-    private static void passOn(Executor handOver, @Nullable Throwable error) {
-        if (error != null
-                && RetryLoop.unwrap(error) instanceof OutcomeUnknownException stillUnknown) {
-            stillUnknown.completesOn(handOver);
-        }
+    public CompletableFuture<WriteOutcome> resolveAsync(Executor completionExecutor) {
+        CompletableFuture<WriteOutcome> lookup =
+                resolver != null
+                        ? resolver.get()
+                        : CompletableFuture.failedFuture(
+                                new OutcomeUnknownException(
+                                        "the outcome cannot be resolved: " + getMessage(), this));
+        CompletableFuture<WriteOutcome> result = new CompletableFuture<>();
+        lookup.whenComplete((outcome, error) ->
+                Futures.dispatch(
+                        completionExecutor,
+                        () -> {
+                            if (error == null) {
+                                result.complete(outcome);
+                            } else {
+                                result.completeExceptionally(
+                                        inheritExecutor(Futures.unwrap(error)));
+                            }
+                        }));
+        return result;
     }
 
-    /** To be called before anyone else has this. */
-    void completesOn(Executor handOver) {
-        executor = handOver;
+    /** A failed resolution can itself be resolved, and must use the same executor. */
+    private Throwable inheritExecutor(Throwable failure) {
+        return executor != null && failure instanceof OutcomeUnknownException unknown
+                ? unknown.withExecutor(executor)
+                : failure;
+    }
+
+    /** Returns a copy whose {@link #resolveAsync()} completes on the given executor. */
+    public OutcomeUnknownException withExecutor(Executor executor) {
+        OutcomeUnknownException copy =
+                new OutcomeUnknownException(getMessage(), getCause(), resolver, executor);
+        copy.setStackTrace(getStackTrace());
+        return copy;
     }
 
     @Override
-    OutcomeUnknownException seenFromHere() {
-        return anew(getMessage());
-    }
-
-    private OutcomeUnknownException anew(String message) {
-        OutcomeUnknownException anew = new OutcomeUnknownException(message, this, resolver);
-        anew.executor = executor;
-        return anew;
+    public OutcomeUnknownException withCallerStack() {
+        return new OutcomeUnknownException(getMessage(), this, resolver, executor);
     }
 }

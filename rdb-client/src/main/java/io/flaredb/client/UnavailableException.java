@@ -18,7 +18,7 @@ public final class UnavailableException extends FlareDbException {
     }
 
     @Override
-    UnavailableException seenFromHere() {
+    public UnavailableException withCallerStack() {
         return new UnavailableException(getMessage(), this);
     }
 }

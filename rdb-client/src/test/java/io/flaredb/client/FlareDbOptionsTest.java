@@ -3,6 +3,7 @@ package io.flaredb.client;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.grpc.InsecureChannelCredentials;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.concurrent.ForkJoinPool;
@@ -13,10 +14,14 @@ class FlareDbOptionsTest {
 
     @Test
     void hasDefaults() {
+        assertThat(defaults.credentials()).isInstanceOf(InsecureChannelCredentials.class);
         assertThat(defaults)
                 .isEqualTo(
                         new FlareDbOptions(
-                                Duration.ofSeconds(5), 65_536, ForkJoinPool.commonPool()));
+                                Duration.ofSeconds(5),
+                                65_536,
+                                ForkJoinPool.commonPool(),
+                                defaults.credentials()));
     }
 
     @Test
@@ -24,7 +29,10 @@ class FlareDbOptionsTest {
         assertThat(defaults.withTimeout(Duration.ofSeconds(1)))
                 .isEqualTo(
                         new FlareDbOptions(
-                                Duration.ofSeconds(1), 65_536, ForkJoinPool.commonPool()));
+                                Duration.ofSeconds(1),
+                                65_536,
+                                ForkJoinPool.commonPool(),
+                                defaults.credentials()));
         assertThat(defaults.withMaxInFlight(3).maxInFlight()).isEqualTo(3);
         assertThat(defaults.withExecutor(Runnable::run).timeout()).isEqualTo(defaults.timeout());
     }
@@ -33,13 +41,13 @@ class FlareDbOptionsTest {
     void saysWhatIsAllowed() {
         assertThatThrownBy(() -> defaults.withTimeout(Duration.ZERO))
                 .isInstanceOf(InvalidRequestException.class)
-                .hasMessage("timeout is PT0S: allowed are 1 ms to 1 day");
+                .hasMessage("timeout is PT0S; it must be between 1 ms and 1 day");
         assertThatThrownBy(() -> defaults.withTimeout(ChronoUnit.FOREVER.getDuration()))
                 .isInstanceOf(InvalidRequestException.class)
-                .hasMessageEndingWith(": allowed are 1 ms to 1 day");
+                .hasMessageEndingWith("; it must be between 1 ms and 1 day");
         assertThatThrownBy(() -> defaults.withMaxInFlight(0))
                 .isInstanceOf(InvalidRequestException.class)
-                .hasMessage("max-in-flight is 0: allowed are 1 to 1048576");
+                .hasMessage("max-in-flight is 0; it must be between 1 and 1048576");
     }
 
     @Test

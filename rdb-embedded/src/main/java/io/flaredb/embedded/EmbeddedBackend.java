@@ -5,21 +5,21 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.ConsistencyReport;
 import io.flaredb.client.KeyValue;
-import io.flaredb.client.RefusedException;
-import io.flaredb.client.RegionCheck;
 import io.flaredb.client.RegionInfo;
-import io.flaredb.client.Resolution;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.StoreInfo;
 import io.flaredb.client.TimestampRange;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.spi.Backend;
-import io.flaredb.client.spi.Descriptions;
+import io.flaredb.client.spi.ClusterInfoMapper;
+import io.flaredb.client.spi.MultiRegionWrite;
 import io.flaredb.client.spi.Page;
-import io.flaredb.client.spi.SeveralRegions;
 import io.flaredb.kv.command.Command;
 import io.flaredb.pd.PlacementDriver;
 import io.flaredb.server.region.RegionPeer;
@@ -75,7 +75,7 @@ final class EmbeddedBackend implements Backend {
                         region,
                         command,
                         Outcomes::written,
-                        written -> new Resolution.Written(),
+                        written -> new WriteOutcome.Written(),
                         deadline)
                 .thenAccept(written -> {});
     }
@@ -125,13 +125,13 @@ final class EmbeddedBackend implements Backend {
             byRegion.computeIfAbsent(store.regionOf(entry.key()), region -> new ArrayList<>())
                     .add(entry);
         }
-        List<SeveralRegions.Part> parts = new ArrayList<>();
+        List<MultiRegionWrite.Part> parts = new ArrayList<>();
         byRegion.forEach((region, part) ->
                 parts.add(
-                        new SeveralRegions.Part(
+                        new MultiRegionWrite.Part(
                                 part.stream().map(KeyValue::key).toList(),
                                 writeRaw(region, putAll(part), deadline))));
-        return parts.size() == 1 ? parts.getFirst().write() : SeveralRegions.all(parts);
+        return parts.size() == 1 ? parts.getFirst().write() : MultiRegionWrite.all(parts);
     }
 
     private static Command putAll(List<KeyValue> entries) {
@@ -159,7 +159,7 @@ final class EmbeddedBackend implements Backend {
                         store.regionOf(key),
                         command,
                         Outcomes::swap,
-                        Resolution.Swap::new,
+                        WriteOutcome.Swap::new,
                         deadline)
                 .thenCompose(result ->
                         Outcomes.lacksValue(result)
@@ -174,7 +174,7 @@ final class EmbeddedBackend implements Backend {
         RegionPeer region = store.regionOf(keys.getFirst());
         for (Bytes key : keys) {
             if (!region.range().contains(key)) {
-                throw SeveralRegions.refused(
+                throw MultiRegionWrite.refused(
                         keys.getFirst(),
                         region.id().value(),
                         key,
@@ -185,7 +185,7 @@ final class EmbeddedBackend implements Backend {
                 region,
                 new Command.CasBatch(operations.stream().map(EmbeddedBackend::step).toList()),
                 outcome -> Outcomes.batch(keys, outcome),
-                Resolution.Batch::new,
+                WriteOutcome.Batch::new,
                 deadline);
     }
 
@@ -240,7 +240,8 @@ final class EmbeddedBackend implements Backend {
     @Override
     public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
         return store.ask(
-                deadline, driver -> driver.stores().stream().map(Descriptions::store).toList());
+                deadline,
+                driver -> driver.stores().stream().map(ClusterInfoMapper::store).toList());
     }
 
     @Override
@@ -254,7 +255,7 @@ final class EmbeddedBackend implements Backend {
                 deadline,
                 driver ->
                         driver.scanRegions(KeyRange.ALL, PlacementDriver.MAX_SCAN_REGIONS).stream()
-                                .map(Descriptions::region)
+                                .map(ClusterInfoMapper::region)
                                 .toList());
     }
 
@@ -274,13 +275,13 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<RegionCheck> checkRegion(long regionId, Deadline deadline) {
+    public CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
         return alone();
     }
 
     private static <T> CompletableFuture<T> alone() {
         return CompletableFuture.failedFuture(
-                new RefusedException(
+                new RequestRejectedException(
                         "an embedded store is alone: each region has one replica, which leads it"));
     }
 

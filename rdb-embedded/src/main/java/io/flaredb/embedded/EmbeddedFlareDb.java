@@ -3,9 +3,9 @@ package io.flaredb.embedded;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CorruptionException;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.retry.Timer;
+import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.EmbeddedProvider;
 import io.flaredb.pd.PlacementDriver;
@@ -55,7 +55,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
         refuseIfInterrupted(dataDir); // else the first lock file says so, in its own words
         try {
             makeFolder(dataDir);
-            FatalFailure fatal = new FatalFailure();
+            FatalErrorLatch fatal = new FatalErrorLatch();
             PlacementDriver driver =
                     PlacementDriver.open(dataDir.resolve("pd"), driverOptions, fatal);
             try {
@@ -68,15 +68,15 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             throw new CorruptionException(String.valueOf(e.getMessage()), e);
         } catch (StorageException | PdException e) {
             refuseIfInterrupted(dataDir); // by then a file that was being opened says so
-            throw new RefusedException(String.valueOf(e.getMessage()), e);
+            throw new RequestRejectedException(String.valueOf(e.getMessage()), e);
         }
     }
 
     private Backend openStore(
-            Path dataDir, PlacementDriver driver, FatalFailure fatal, Timer timer) {
+            Path dataDir, PlacementDriver driver, FatalErrorLatch fatal, Timer timer) {
         if (!DataDirectoryChecks.isOne(dataDir) && !driver.stores().isEmpty()) {
             // A new one would hold nothing, and the cluster would know it for good.
-            throw new RefusedException(
+            throw new RequestRejectedException(
                     "data folder "
                             + dataDir
                             + " is not there, but its placement driver knows a store: its records"
@@ -89,7 +89,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             }
             int missing = node.join(new InProcessPlacement(driver), NO_ADDRESS);
             if (missing > 0) {
-                throw new RefusedException(
+                throw new RequestRejectedException(
                         "data folder "
                                 + dataDir
                                 + " belongs to a cluster that waits for "
@@ -109,7 +109,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
     /**
      * @throws CorruptionException if the store meets damage while it applies its log
      */
-    private static void awaitStart(Path dataDir, StoreNode node, FatalFailure fatal) {
+    private static void awaitStart(Path dataDir, StoreNode node, FatalErrorLatch fatal) {
         long startNanos = System.nanoTime();
         while (!node.awaitLeaders(FAILURE_CHECK)) {
             refuseIfInterrupted(dataDir);
@@ -134,7 +134,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
         for (Region region : regionsByKey(node)) {
             int replicas = region.getPeersCount();
             if (replicas != 1) {
-                throw new RefusedException(
+                throw new RequestRejectedException(
                         "data folder %s holds one of %d replicas of region %s: an embedded store has no others"
                                 .formatted(
                                         dataDir, replicas, Long.toUnsignedString(region.getId())));
@@ -165,8 +165,8 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
         return Bytes.wrap(key.toByteArray());
     }
 
-    private static RefusedException notHere(Path dataDir, Bytes key) {
-        return new RefusedException(
+    private static RequestRejectedException notHere(Path dataDir, Bytes key) {
+        return new RequestRejectedException(
                 "data folder "
                         + dataDir
                         + " lacks keys of its cluster, from "
@@ -182,7 +182,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
                 return;
             }
             if (DataDirectoryChecks.isOne(dataDir)) {
-                throw new RefusedException(
+                throw new RequestRejectedException(
                         "data folder "
                                 + dataDir
                                 + " is that of a single pd or server: allowed are an empty folder,"
@@ -190,7 +190,8 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             }
             DataDirectoryChecks.refuseForeignFiles(dataDir);
         } catch (IOException e) {
-            throw new RefusedException("data folder " + dataDir + " cannot be used: " + e, e);
+            throw new RequestRejectedException(
+                    "data folder " + dataDir + " cannot be used: " + e, e);
         }
     }
 }

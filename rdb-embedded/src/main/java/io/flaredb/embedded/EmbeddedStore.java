@@ -1,12 +1,13 @@
 package io.flaredb.embedded;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.Resolution;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
-import io.flaredb.client.retry.Timer;
-import io.flaredb.client.spi.Fates;
+import io.flaredb.client.spi.WriteOutcomes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.pd.PlacementDriver;
@@ -33,7 +34,7 @@ import java.util.function.Supplier;
 final class EmbeddedStore implements AutoCloseable {
     private final PlacementDriver driver;
     private final StoreNode node;
-    private final FatalFailure fatal;
+    private final FatalErrorLatch fatal;
     private final ReadPool readPool;
     private final RetryLoop retry;
     private volatile boolean closed;
@@ -43,7 +44,7 @@ final class EmbeddedStore implements AutoCloseable {
      * @param node closed with this
      * @param timer still open then
      */
-    EmbeddedStore(PlacementDriver driver, StoreNode node, FatalFailure fatal, Timer timer) {
+    EmbeddedStore(PlacementDriver driver, StoreNode node, FatalErrorLatch fatal, Timer timer) {
         this.driver = driver;
         this.node = node;
         this.fatal = fatal;
@@ -80,7 +81,7 @@ final class EmbeddedStore implements AutoCloseable {
                                 .exceptionally(failure -> {
                                     throw closed
                                             ? RetryLoop.clientClosed()
-                                            : Failures.ofRead(failure);
+                                            : EmbeddedErrorMapper.ofRead(failure);
                                 }));
     }
 
@@ -104,7 +105,7 @@ final class EmbeddedStore implements AutoCloseable {
         try {
             return node.regionOf(key);
         } catch (RegionException e) {
-            throw Failures.ofRead(e);
+            throw EmbeddedErrorMapper.ofRead(e);
         }
     }
 
@@ -119,34 +120,33 @@ final class EmbeddedStore implements AutoCloseable {
             RegionPeer region,
             Command command,
             Function<CommandResult, A> answer,
-            Function<A, Resolution> resolution,
+            Function<A, WriteOutcome> resolution,
             Deadline deadline) {
         return retry.run(
                 deadline,
                 () -> {
                     fatal.check();
-                    if (deadline.isOver()) { // a caller's function took it all, say
+                    if (deadline.isExpired()) { // a caller's function took it all, say
                         throw new RetryableException("there was no time left to write");
                     }
                     return within(
                             deadline,
-                            RetryLoop.started(() -> node.propose(region, command))
-                                    .thenApply(answer),
+                            Futures.started(() -> node.propose(region, command)).thenApply(answer),
                             resolution);
                 });
     }
 
     /** Waits for a write. Who gives up may wait once more: it goes on. */
     private static <A> CompletableFuture<A> within(
-            Deadline deadline, CompletableFuture<A> running, Function<A, Resolution> resolution) {
+            Deadline deadline, CompletableFuture<A> running, Function<A, WriteOutcome> resolution) {
         return running.copy()
                 .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
                 .exceptionally(failure -> {
-                    throw Failures.ofWrite(
+                    throw EmbeddedErrorMapper.ofWrite(
                             failure,
                             () ->
-                                    Fates.of(
-                                            within(deadline.anew(), running, resolution),
+                                    WriteOutcomes.of(
+                                            within(deadline.renewed(), running, resolution),
                                             resolution,
                                             CompletableFuture::failedFuture));
                 });
@@ -155,11 +155,11 @@ final class EmbeddedStore implements AutoCloseable {
     private <T> CompletableFuture<T> limited(
             Deadline deadline, Supplier<CompletableFuture<T>> work) {
         fatal.check();
-        if (deadline.isOver()) { // work on the caller's thread is done before a timer can end it
+        if (deadline.isExpired()) { // work on the caller's thread is done before a timer can end it
             return CompletableFuture.failedFuture(new TimeoutException());
         }
         // A copy: the deadline ends the wait, not the work.
-        return RetryLoop.started(work)
+        return Futures.started(work)
                 .copy()
                 .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS);
     }

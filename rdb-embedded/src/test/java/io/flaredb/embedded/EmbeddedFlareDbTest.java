@@ -11,7 +11,7 @@ import io.flaredb.client.CasOperation;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.InvalidRequestException;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.retry.Deadline;
@@ -62,7 +62,7 @@ class EmbeddedFlareDbTest {
         try (FlareDb db = FlareDb.openEmbedded(dir, impatient)) {
             Function<Optional<Bytes>, Bytes> slow =
                     value -> {
-                        await().until(Deadline.after(impatient.timeout())::isOver);
+                        await().until(Deadline.after(impatient.timeout())::isExpired);
                         return VALUE;
                     };
             assertThatThrownBy(() -> db.cas().update(KEY, slow))
@@ -78,7 +78,7 @@ class EmbeddedFlareDbTest {
             first.raw().put(KEY, VALUE);
 
             assertThatThrownBy(() -> open(dir))
-                    .isInstanceOf(RefusedException.class)
+                    .isInstanceOf(RequestRejectedException.class)
                     .hasMessageContaining(dir.toString())
                     .hasMessageContaining("in use");
             assertThat(first.raw().get(KEY)).contains(VALUE);
@@ -97,7 +97,7 @@ class EmbeddedFlareDbTest {
         }
         try (FlareDb first = open(original)) {
             assertThatThrownBy(() -> open(copy))
-                    .isInstanceOf(RefusedException.class)
+                    .isInstanceOf(RequestRejectedException.class)
                     .hasMessageContaining("a copy of its data folder is open");
             first.raw().put(KEY, VALUE);
         }
@@ -109,7 +109,7 @@ class EmbeddedFlareDbTest {
         Files.writeString(dir.resolve("thesis.tex"), "precious");
 
         assertThatThrownBy(() -> open(dir))
-                .isInstanceOf(RefusedException.class)
+                .isInstanceOf(RequestRejectedException.class)
                 .hasMessage(
                         "data folder "
                                 + dir
@@ -122,7 +122,7 @@ class EmbeddedFlareDbTest {
         Path file = Files.writeString(dir.resolve("file"), "");
 
         assertThatThrownBy(() -> open(file))
-                .isInstanceOf(RefusedException.class)
+                .isInstanceOf(RequestRejectedException.class)
                 .hasMessageContaining("data folder " + file);
     }
 
@@ -136,7 +136,7 @@ class EmbeddedFlareDbTest {
         Files.move(foreign, own);
 
         assertThatThrownBy(() -> open(dir.resolve("a")))
-                .isInstanceOf(RefusedException.class)
+                .isInstanceOf(RequestRejectedException.class)
                 .hasMessageContaining("cluster");
 
         Files.move(own, foreign); // neither has suffered, and nothing is left open
@@ -186,7 +186,7 @@ class EmbeddedFlareDbTest {
 
         for (int i = 0; i < 2; i++) {
             assertThatThrownBy(() -> open(dir.resolve("data")))
-                    .isInstanceOf(RefusedException.class)
+                    .isInstanceOf(RequestRejectedException.class)
                     .hasMessage(
                             "data folder "
                                     + store
@@ -209,7 +209,7 @@ class EmbeddedFlareDbTest {
             forgetRegionFrom(Bytes.utf8(gone));
 
             assertThatThrownBy(() -> open(dir))
-                    .isInstanceOf(RefusedException.class)
+                    .isInstanceOf(RequestRejectedException.class)
                     .hasMessage(
                             "data folder %s lacks keys of its cluster, from \"%s\" on: an embedded store has no others to ask"
                                     .formatted(dir.resolve("store"), gone));

@@ -2,8 +2,8 @@ package io.flaredb.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.retry.Deadline;
-import io.flaredb.client.retry.Timer;
 import io.flaredb.pd.PlacementDriver;
 import io.flaredb.pd.PlacementDriverOptions;
 import io.flaredb.server.StoreNode;
@@ -22,7 +22,7 @@ class EmbeddedStoreTest {
     /** All pauses end on the timer's thread: a slow disk must not hold it up. */
     @Test
     void readsAgainOnAReadThreadAndNotOnTheTimers() {
-        FatalFailure fatal = new FatalFailure();
+        FatalErrorLatch fatal = new FatalErrorLatch();
         PlacementDriver driver =
                 PlacementDriver.open(dir.resolve("pd"), PlacementDriverOptions.defaults(), fatal);
         StoreNode node = StoreNode.open(dir.resolve("store"), StoreOptions.defaults(), fatal);

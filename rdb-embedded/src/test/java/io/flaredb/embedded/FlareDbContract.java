@@ -12,7 +12,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.KeyValue;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.StoreInfo;
 import io.flaredb.client.TimestampRange;
 import io.flaredb.client.VersionedEntry;
@@ -401,10 +401,10 @@ abstract class FlareDbContract {
         db.close();
 
         assertThatThrownBy(() -> db.raw().put(KEY, VALUE))
-                .isInstanceOf(RefusedException.class)
+                .isInstanceOf(RequestRejectedException.class)
                 .hasMessage("this client is closed");
         assertThatThrownBy(db.cas().async().get(KEY)::join)
-                .hasCauseInstanceOf(RefusedException.class);
+                .hasCauseInstanceOf(RequestRejectedException.class);
     }
 
     @Test

@@ -8,7 +8,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The contract over gRPC. */
-class RemoteContractTest extends EndingContract {
+class RemoteContractTest extends LifecycleContract {
     @TempDir Path dataDir;
     private LocalCluster cluster;
     private FlareDb db;

@@ -4,7 +4,8 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.CorruptionException;
-import io.flaredb.client.Resolution;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.spi.KvMessageMapper;
 import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CasBatchVersions;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
@@ -31,7 +32,7 @@ final class Answers {
         return new CasResult.Conflict(
                 conflict.getCurrentVersion(),
                 conflict.hasCurrentValue()
-                        ? Optional.of(Wire.bytes(conflict.getCurrentValue()))
+                        ? Optional.of(KvMessageMapper.toBytes(conflict.getCurrentValue()))
                         : Optional.empty());
     }
 
@@ -66,12 +67,12 @@ final class Answers {
     /**
      * @param keys of the write, in its order
      */
-    static Resolution resolution(List<Bytes> keys, ResolveWriteResponse answer) {
+    static WriteOutcome resolution(List<Bytes> keys, ResolveWriteResponse answer) {
         return switch (answer.getOutcomeCase()) {
-            case NOT_APPLIED -> new Resolution.NotDone();
-            case WRITTEN -> new Resolution.Written();
-            case SWAP -> new Resolution.Swap(result(answer.getSwap()));
-            case BATCH -> new Resolution.Batch(result(keys, answer.getBatch()));
+            case NOT_APPLIED -> new WriteOutcome.NotApplied();
+            case WRITTEN -> new WriteOutcome.Written();
+            case SWAP -> new WriteOutcome.Swap(result(answer.getSwap()));
+            case BATCH -> new WriteOutcome.Batch(result(keys, answer.getBatch()));
             case OUTCOME_NOT_SET -> throw noResult();
         };
     }

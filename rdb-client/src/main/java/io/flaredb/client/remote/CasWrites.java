@@ -4,10 +4,14 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
-import io.flaredb.client.spi.SeveralRegions;
+import io.flaredb.client.routing.RegionLocator;
+import io.flaredb.client.spi.CrossRegionException;
+import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.spi.MultiRegionWrite;
 import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasCheck;
 import io.flaredb.proto.kv.CasDelete;
@@ -25,11 +29,11 @@ import org.jspecify.annotations.Nullable;
  * done once more as a new one. Thread-safe.
  */
 final class CasWrites {
-    private final Router router;
-    private final Writes writes;
+    private final RegionLocator router;
+    private final IdempotentWriter writes;
     private final RetryLoop retry;
 
-    CasWrites(Router router, Writes writes, RetryLoop retry) {
+    CasWrites(RegionLocator router, IdempotentWriter writes, RetryLoop retry) {
         this.router = router;
         this.writes = writes;
         this.retry = retry;
@@ -57,7 +61,7 @@ final class CasWrites {
 
     private static CasResult whole(@Nullable CasResult result) {
         if (result == null) {
-            throw RetryableException.atOnce(
+            throw RetryableException.withoutBackoff(
                     "the key is at another version, and its store has no room for an answer with"
                             + " the value");
         }
@@ -73,9 +77,9 @@ final class CasWrites {
                         CompareAndSwapRequest.newBuilder()
                                 .setContext(route.context())
                                 .setRequestId(id)
-                                .setKey(Wire.of(key))
+                                .setKey(KvMessageMapper.toProto(key))
                                 .setExpectedVersion(expectedVersion)
-                                .setValue(Wire.of(value))
+                                .setValue(KvMessageMapper.toProto(value))
                                 .setWantCurrentValue(true)
                                 .build(),
                 CasWrites::resultWithValue,
@@ -91,7 +95,7 @@ final class CasWrites {
                         CompareAndDeleteRequest.newBuilder()
                                 .setContext(route.context())
                                 .setRequestId(id)
-                                .setKey(Wire.of(key))
+                                .setKey(KvMessageMapper.toProto(key))
                                 .setExpectedVersion(expectedVersion)
                                 .setWantCurrentValue(true)
                                 .build(),
@@ -119,8 +123,8 @@ final class CasWrites {
                         answer -> Answers.result(keys, answer),
                         deadline)
                 .exceptionallyCompose(error -> {
-                    Throwable cause = RetryLoop.unwrap(error);
-                    return cause instanceof OtherRegionException other
+                    Throwable cause = Futures.unwrap(error);
+                    return cause instanceof CrossRegionException other
                             ? refused(operations, other, deadline)
                             : CompletableFuture.failedFuture(cause);
                 });
@@ -129,10 +133,10 @@ final class CasWrites {
     private static io.flaredb.proto.kv.CasOperation wire(CasOperation operation) {
         io.flaredb.proto.kv.CasOperation.Builder wire =
                 io.flaredb.proto.kv.CasOperation.newBuilder()
-                        .setKey(Wire.of(operation.key()))
+                        .setKey(KvMessageMapper.toProto(operation.key()))
                         .setExpectedVersion(operation.expectedVersion());
         if (operation instanceof CasOperation.Swap swap) {
-            wire.setSwap(Wire.of(swap.value()));
+            wire.setSwap(KvMessageMapper.toProto(swap.value()));
         } else if (operation instanceof CasOperation.Delete) {
             wire.setDelete(CasDelete.getDefaultInstance());
         } else {
@@ -143,13 +147,13 @@ final class CasWrites {
 
     /** Keys are of several regions, unless routes have changed this moment. */
     private CompletableFuture<CasBatchResult> refused(
-            List<CasOperation> operations, OtherRegionException other, Deadline deadline) {
+            List<CasOperation> operations, CrossRegionException other, Deadline deadline) {
         return retry.run(deadline, () -> router.find(other.outside(), deadline))
                 .thenCompose(route -> {
                     if (route.regionId() == other.regionId()) {
                         return batch(operations, deadline);
                     }
-                    throw SeveralRegions.refused(
+                    throw MultiRegionWrite.refused(
                             operations.get(0).key(),
                             other.regionId(),
                             other.outside(),

@@ -3,10 +3,15 @@ package io.flaredb.client.remote;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.KeyValue;
+import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
-import io.flaredb.client.spi.SeveralRegions;
+import io.flaredb.client.routing.RegionLocator;
+import io.flaredb.client.routing.Route;
+import io.flaredb.client.spi.CrossRegionException;
+import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.spi.MultiRegionWrite;
 import io.flaredb.proto.kv.RawBatchGetRequest;
 import io.flaredb.proto.kv.RawBatchGetResponse;
 import io.flaredb.proto.kv.RawBatchPutRequest;
@@ -22,12 +27,16 @@ import java.util.function.Function;
  * epoch is split anew. Thread-safe.
  */
 final class RawBatches {
-    private final Router router;
-    private final RegionCalls regions;
-    private final Writes writes;
+    private final RegionLocator router;
+    private final RegionRequestSender regions;
+    private final IdempotentWriter writes;
     private final RetryLoop retry;
 
-    RawBatches(Router router, RegionCalls regions, Writes writes, RetryLoop retry) {
+    RawBatches(
+            RegionLocator router,
+            RegionRequestSender regions,
+            IdempotentWriter writes,
+            RetryLoop retry) {
         this.router = router;
         this.regions = regions;
         this.writes = writes;
@@ -38,12 +47,12 @@ final class RawBatches {
     private record Part<T>(Route route, List<T> items) {}
 
     CompletableFuture<Map<Bytes, Bytes>> get(List<Bytes> keys, Deadline deadline) {
-        Attempts attempts = new Attempts(deadline);
+        RetryState attempts = new RetryState(deadline);
         return retry.run(
                         deadline,
                         turn ->
                                 split(keys, Function.identity(), deadline)
-                                        .thenCompose(parts -> getSome(parts, attempts.in(turn))))
+                                        .thenCompose(parts -> getSome(parts, attempts.bind(turn))))
                 .thenCompose(some -> withTheRest(some, deadline));
     }
 
@@ -53,7 +62,7 @@ final class RawBatches {
      */
     private record Some(Map<Bytes, Bytes> found, List<List<Bytes>> left) {}
 
-    private CompletableFuture<Some> getSome(List<Part<Bytes>> parts, Attempts attempts) {
+    private CompletableFuture<Some> getSome(List<Part<Bytes>> parts, RetryState attempts) {
         return parts.size() == 1
                 ? getPart(parts.get(0), attempts)
                 : CompletableFuture.completedFuture(
@@ -73,14 +82,17 @@ final class RawBatches {
         return some;
     }
 
-    private CompletableFuture<Some> getPart(Part<Bytes> part, Attempts attempts) {
+    private CompletableFuture<Some> getPart(Part<Bytes> part, RetryState attempts) {
         return regions.once(
                         part.route(),
                         StoreMethod.RAW_BATCH_GET,
                         route ->
                                 RawBatchGetRequest.newBuilder()
                                         .setContext(route.context())
-                                        .addAllKeys(part.items().stream().map(Wire::of).toList())
+                                        .addAllKeys(
+                                                part.items().stream()
+                                                        .map(KvMessageMapper::toProto)
+                                                        .toList())
                                         .build(),
                         attempts)
                 .thenApply(answer -> taken(part, answer));
@@ -98,7 +110,9 @@ final class RawBatches {
         }
         Map<Bytes, Bytes> found = new HashMap<>();
         for (var entry : answer.getEntriesList()) {
-            found.put(Wire.bytes(entry.getKey()), Wire.bytes(entry.getValue()));
+            found.put(
+                    KvMessageMapper.toBytes(entry.getKey()),
+                    KvMessageMapper.toBytes(entry.getValue()));
         }
         List<Bytes> left = part.items().subList(done, part.items().size());
         return new Some(found, left.isEmpty() ? List.of() : List.of(left));
@@ -110,14 +124,14 @@ final class RawBatches {
                     if (parts.size() == 1) {
                         return putPart(entries, keys(entries), deadline);
                     }
-                    return SeveralRegions.all(
+                    return MultiRegionWrite.all(
                             parts.stream().map(part -> begun(part.items(), deadline)).toList());
                 });
     }
 
-    private SeveralRegions.Part begun(List<KeyValue> entries, Deadline deadline) {
+    private MultiRegionWrite.Part begun(List<KeyValue> entries, Deadline deadline) {
         List<Bytes> keys = keys(entries);
-        return new SeveralRegions.Part(keys, putPart(entries, keys, deadline));
+        return new MultiRegionWrite.Part(keys, putPart(entries, keys, deadline));
     }
 
     private static List<Bytes> keys(List<KeyValue> entries) {
@@ -134,12 +148,15 @@ final class RawBatches {
                                 RawBatchPutRequest.newBuilder()
                                         .setContext(route.context())
                                         .setRequestId(id)
-                                        .addAllEntries(entries.stream().map(Wire::of).toList())
+                                        .addAllEntries(
+                                                entries.stream()
+                                                        .map(KvMessageMapper::toProto)
+                                                        .toList())
                                         .build(),
                         deadline)
                 .exceptionallyCompose(error -> {
-                    Throwable cause = RetryLoop.unwrap(error);
-                    return cause instanceof OtherRegionException
+                    Throwable cause = Futures.unwrap(error);
+                    return cause instanceof CrossRegionException
                             ? put(entries, deadline)
                             : CompletableFuture.failedFuture(cause);
                 });

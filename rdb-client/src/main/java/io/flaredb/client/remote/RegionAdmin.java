@@ -1,11 +1,14 @@
 package io.flaredb.client.remote;
 
+import io.flaredb.client.ConsistencyReport;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.RegionCheck;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
+import io.flaredb.client.routing.RegionLocator;
+import io.flaredb.client.routing.Route;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.AddPeerRequest;
@@ -28,12 +31,16 @@ final class RegionAdmin {
     /** Longest time in which a replica is asked anew that cannot be reached or is not ready. */
     private static final Duration CHECK_RETRIES = Duration.ofSeconds(2);
 
-    private final Router router;
-    private final RegionCalls regions;
-    private final StoreCalls stores;
+    private final RegionLocator router;
+    private final RegionRequestSender regions;
+    private final StoreRpcClient stores;
     private final RetryLoop retry;
 
-    RegionAdmin(Router router, RegionCalls regions, StoreCalls stores, RetryLoop retry) {
+    RegionAdmin(
+            RegionLocator router,
+            RegionRequestSender regions,
+            StoreRpcClient stores,
+            RetryLoop retry) {
         this.router = router;
         this.regions = regions;
         this.stores = stores;
@@ -79,7 +86,7 @@ final class RegionAdmin {
                 .thenAccept(done -> {});
     }
 
-    CompletableFuture<RegionCheck> checkRegion(long regionId, Deadline deadline) {
+    CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
         return regions.onRegion(
                         regionId,
                         RegionMethods.START_CHECK,
@@ -89,7 +96,8 @@ final class RegionAdmin {
                 .thenCompose(started -> collect(started, deadline));
     }
 
-    private CompletableFuture<RegionCheck> collect(ComputeHashResponse started, Deadline deadline) {
+    private CompletableFuture<ConsistencyReport> collect(
+            ComputeHashResponse started, Deadline deadline) {
         // Less than there is, so that one replica that hangs does not cost what the others said.
         Deadline within = Deadline.after(Duration.ofNanos(deadline.remainingNanos() / 10 * 9));
         List<CompletableFuture<Answer>> answers =
@@ -123,7 +131,7 @@ final class RegionAdmin {
     }
 
     private static String reason(Throwable error) {
-        Throwable cause = RetryLoop.unwrap(error);
+        Throwable cause = Futures.unwrap(error);
         if (cause instanceof UnavailableException
                 && cause.getCause() instanceof RetryableException last) {
             return String.valueOf(last.getMessage()); // not how long it was tried again
@@ -148,32 +156,32 @@ final class RegionAdmin {
                 deadline);
     }
 
-    private static RegionCheck put(Region region, List<Answer> answers) {
+    private static ConsistencyReport put(Region region, List<Answer> answers) {
         long index =
                 answers.stream()
                         .filter(answer -> answer.problem().isEmpty())
                         .findFirst()
                         .map(answer -> answer.response().getIndex())
                         .orElse(0L);
-        List<RegionCheck.Replica> replicas = new ArrayList<>();
+        List<ConsistencyReport.Replica> replicas = new ArrayList<>();
         for (Answer answer : answers) {
             replicas.add(replica(answer, index));
         }
-        return new RegionCheck(region.getId(), index, replicas);
+        return new ConsistencyReport(region.getId(), index, replicas);
     }
 
-    private static RegionCheck.Replica replica(Answer answer, long index) {
+    private static ConsistencyReport.Replica replica(Answer answer, long index) {
         if (!answer.problem().isEmpty()) {
-            return new RegionCheck.Missing(answer.storeId(), answer.problem());
+            return new ConsistencyReport.Missing(answer.storeId(), answer.problem());
         }
         GetHashResponse response = answer.response();
         return response.getIndex() == index
-                ? new RegionCheck.Computed(
+                ? new ConsistencyReport.Computed(
                         answer.storeId(),
                         response.getChecksum(),
                         response.getRawKeys(),
                         response.getCasKeys())
-                : new RegionCheck.Missing(
+                : new ConsistencyReport.Missing(
                         answer.storeId(),
                         "looked at log index "
                                 + Long.toUnsignedString(response.getIndex())

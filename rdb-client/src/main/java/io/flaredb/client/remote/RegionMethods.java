@@ -1,6 +1,7 @@
 package io.flaredb.client.remote;
 
 import io.flaredb.client.remote.StoreMethod.Effect;
+import io.flaredb.client.transport.Way;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.AddPeerResponse;
 import io.flaredb.proto.region.ComputeHashRequest;

@@ -1,23 +1,31 @@
 package io.flaredb.client.remote;
 
+import com.google.common.net.HostAndPort;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.ConsistencyReport;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.KeyValue;
-import io.flaredb.client.RegionCheck;
 import io.flaredb.client.RegionInfo;
 import io.flaredb.client.StoreInfo;
 import io.flaredb.client.TimestampRange;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.pd.PlacementClient;
+import io.flaredb.client.pd.TimestampStream;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
-import io.flaredb.client.retry.Timer;
+import io.flaredb.client.routing.RegionLocator;
+import io.flaredb.client.routing.StoreHealth;
 import io.flaredb.client.spi.Backend;
+import io.flaredb.client.spi.KvMessageMapper;
 import io.flaredb.client.spi.Page;
+import io.flaredb.client.transport.Addresses;
+import io.flaredb.client.transport.ChannelPool;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasScanRequest;
@@ -25,6 +33,7 @@ import io.flaredb.proto.kv.RawDeleteRequest;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RawScanRequest;
+import io.grpc.ChannelCredentials;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -32,13 +41,13 @@ import java.util.concurrent.CompletableFuture;
 
 /** A cluster behind a placement driver. Thread-safe. */
 public final class RemoteBackend implements Backend {
-    private final Channels channels;
+    private final ChannelPool channels;
     private final RetryLoop retry;
-    private final Router router;
-    private final StoreCalls stores;
+    private final RegionLocator router;
+    private final StoreRpcClient stores;
     private final PlacementClient placement;
-    private final RegionCalls regions;
-    private final Writes writes;
+    private final RegionRequestSender regions;
+    private final IdempotentWriter writes;
     private final CasWrites casWrites;
     private final RawBatches batches;
     private final RegionAdmin admin;
@@ -51,16 +60,17 @@ public final class RemoteBackend implements Backend {
      * @param timer still open when this is closed
      * @throws InvalidRequestException if the address is malformed
      */
-    public RemoteBackend(String pdAddress, Timer timer) {
-        HostPort placementDriver = HostPort.parse(pdAddress); // first: nobody would close the rest
-        Suspects suspects = new Suspects();
-        this.channels = new Channels();
+    public RemoteBackend(String pdAddress, ChannelCredentials credentials, Timer timer) {
+        HostAndPort placementDriver =
+                Addresses.parse(pdAddress); // first: nobody would close the rest
+        StoreHealth suspects = new StoreHealth();
+        this.channels = new ChannelPool(credentials);
         this.retry = new RetryLoop(timer);
         this.placement = new PlacementClient(placementDriver, channels, retry);
-        this.router = new Router(placement, suspects);
-        this.stores = new StoreCalls(channels, router, suspects, timer);
-        this.regions = new RegionCalls(router, stores, retry, false);
-        this.writes = new Writes(router, stores, regions, retry);
+        this.router = new RegionLocator(placement, suspects);
+        this.stores = new StoreRpcClient(channels, router, suspects, timer);
+        this.regions = new RegionRequestSender(router, stores, retry, false);
+        this.writes = new IdempotentWriter(router, stores, regions, retry);
         this.casWrites = new CasWrites(router, writes, retry);
         this.batches = new RawBatches(router, regions, writes, retry);
         this.admin = new RegionAdmin(router, regions, stores, retry);
@@ -74,7 +84,7 @@ public final class RemoteBackend implements Backend {
         this.placement = fresh.placement;
         this.router = fresh.router;
         this.stores = fresh.stores;
-        this.regions = new RegionCalls(router, stores, retry, true);
+        this.regions = new RegionRequestSender(router, stores, retry, true);
         this.writes = fresh.writes;
         this.casWrites = fresh.casWrites;
         this.batches = new RawBatches(router, regions, writes, retry);
@@ -96,8 +106,8 @@ public final class RemoteBackend implements Backend {
                         RawPutRequest.newBuilder()
                                 .setContext(route.context())
                                 .setRequestId(id)
-                                .setKey(Wire.of(key))
-                                .setValue(Wire.of(value))
+                                .setKey(KvMessageMapper.toProto(key))
+                                .setValue(KvMessageMapper.toProto(value))
                                 .build(),
                 deadline);
     }
@@ -110,11 +120,11 @@ public final class RemoteBackend implements Backend {
                 route ->
                         RawGetRequest.newBuilder()
                                 .setContext(route.context())
-                                .setKey(Wire.of(key))
+                                .setKey(KvMessageMapper.toProto(key))
                                 .build(),
                 answer ->
                         answer.hasValue()
-                                ? Optional.of(Wire.bytes(answer.getValue()))
+                                ? Optional.of(KvMessageMapper.toBytes(answer.getValue()))
                                 : Optional.empty(),
                 deadline);
     }
@@ -128,7 +138,7 @@ public final class RemoteBackend implements Backend {
                         RawDeleteRequest.newBuilder()
                                 .setContext(route.context())
                                 .setRequestId(id)
-                                .setKey(Wire.of(key))
+                                .setKey(KvMessageMapper.toProto(key))
                                 .build(),
                 deadline);
     }
@@ -141,14 +151,18 @@ public final class RemoteBackend implements Backend {
                 (route, part) ->
                         RawScanRequest.newBuilder()
                                 .setContext(route.context())
-                                .setStartKey(Wire.of(part.startInclusive()))
-                                .setEndKey(Wire.of(part.endExclusive()))
+                                .setStartKey(KvMessageMapper.toProto(part.startInclusive()))
+                                .setEndKey(KvMessageMapper.toProto(part.endExclusive()))
                                 .setLimit(limit)
                                 .build(),
                 answer ->
                         new Page<>(
-                                answer.getEntriesList().stream().map(Wire::entry).toList(),
-                                answer.hasResumeKey() ? Wire.bytes(answer.getResumeKey()) : null),
+                                answer.getEntriesList().stream()
+                                        .map(KvMessageMapper::toEntry)
+                                        .toList(),
+                                answer.hasResumeKey()
+                                        ? KvMessageMapper.toBytes(answer.getResumeKey())
+                                        : null),
                 deadline);
     }
 
@@ -188,7 +202,7 @@ public final class RemoteBackend implements Backend {
                 route ->
                         CasGetRequest.newBuilder()
                                 .setContext(route.context())
-                                .setKey(Wire.of(key))
+                                .setKey(KvMessageMapper.toProto(key))
                                 .build(),
                 RemoteBackend::versionedValue,
                 deadline);
@@ -198,7 +212,8 @@ public final class RemoteBackend implements Backend {
         return answer.getVersion() == 0
                 ? Optional.empty()
                 : Optional.of(
-                        new VersionedValue(answer.getVersion(), Wire.bytes(answer.getValue())));
+                        new VersionedValue(
+                                answer.getVersion(), KvMessageMapper.toBytes(answer.getValue())));
     }
 
     @Override
@@ -210,14 +225,18 @@ public final class RemoteBackend implements Backend {
                 (route, part) ->
                         CasScanRequest.newBuilder()
                                 .setContext(route.context())
-                                .setStartKey(Wire.of(part.startInclusive()))
-                                .setEndKey(Wire.of(part.endExclusive()))
+                                .setStartKey(KvMessageMapper.toProto(part.startInclusive()))
+                                .setEndKey(KvMessageMapper.toProto(part.endExclusive()))
                                 .setLimit(limit)
                                 .build(),
                 answer ->
                         new Page<>(
-                                answer.getEntriesList().stream().map(Wire::entry).toList(),
-                                answer.hasResumeKey() ? Wire.bytes(answer.getResumeKey()) : null),
+                                answer.getEntriesList().stream()
+                                        .map(KvMessageMapper::toEntry)
+                                        .toList(),
+                                answer.hasResumeKey()
+                                        ? KvMessageMapper.toBytes(answer.getResumeKey())
+                                        : null),
                 deadline);
     }
 
@@ -262,7 +281,7 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<RegionCheck> checkRegion(long regionId, Deadline deadline) {
+    public CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
         return admin.checkRegion(regionId, deadline);
     }
 

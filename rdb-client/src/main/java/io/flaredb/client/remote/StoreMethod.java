@@ -1,5 +1,6 @@
 package io.flaredb.client.remote;
 
+import io.flaredb.client.transport.Way;
 import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.BatchResponse.ResponseCase;
@@ -38,7 +39,7 @@ import org.jspecify.annotations.Nullable;
  * @param effect what a call may have done when its answer is missing
  * @param regionError the region error of an answer, or null
  */
-record StoreMethod<Q, A>(
+public record StoreMethod<Q, A>(
         Way<Q, A> way, Effect effect, Function<A, @Nullable RegionError> regionError) {
 
     /** Whether a call changes anything. */
@@ -50,7 +51,7 @@ record StoreMethod<Q, A>(
         CHANGE
     }
 
-    static final StoreMethod<RawPutRequest, RawPutResponse> RAW_PUT =
+    public static final StoreMethod<RawPutRequest, RawPutResponse> RAW_PUT =
             new StoreMethod<>(
                     new Way.Together<>(
                             FlareKvGrpc.getRawPutMethod(),
@@ -60,7 +61,7 @@ record StoreMethod<Q, A>(
                     Effect.WRITE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
-    static final StoreMethod<RawGetRequest, RawGetResponse> RAW_GET =
+    public static final StoreMethod<RawGetRequest, RawGetResponse> RAW_GET =
             new StoreMethod<>(
                     new Way.Together<>(
                             FlareKvGrpc.getRawGetMethod(),

@@ -1,9 +1,8 @@
 /**
- * A cluster reached over gRPC: asks the placement driver which store leads the region of a key,
- * remembers the answer, sends the request there, and decides what may be sent again.
+ * The backend for a cluster that is reached over gRPC: sends each request to its region, hedges and
+ * retries it, and resolves writes whose outcome is unknown. Internal API.
  *
- * <p>Answers arrive on gRPC's event loops, and what follows runs there or on the client's timer
- * thread: nothing in this package blocks.
+ * <p>Callbacks run on event loops or the timer thread, so nothing here may block.
  */
 @NullMarked
 package io.flaredb.client.remote;

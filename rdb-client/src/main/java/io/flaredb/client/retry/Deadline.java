@@ -22,12 +22,12 @@ public final class Deadline {
         return atNanos - System.nanoTime();
     }
 
-    public boolean isOver() {
+    public boolean isExpired() {
         return remainingNanos() <= 0;
     }
 
     /** The same time once more, from now on. */
-    public Deadline anew() {
+    public Deadline renewed() {
         return after(timeout);
     }
 

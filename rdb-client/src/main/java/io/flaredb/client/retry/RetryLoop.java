@@ -1,8 +1,9 @@
 package io.flaredb.client.retry;
 
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.concurrent.Timer;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -36,7 +37,7 @@ public final class RetryLoop implements AutoCloseable {
     }
 
     /** The operation, as its attempts see it. */
-    public interface Turn {
+    public interface AttemptContext {
         /**
          * Lets the next attempt begin while the present one goes on, which may succeed yet. To be
          * called once at most, and not after that one has ended; should it fail, it must do so with
@@ -50,12 +51,12 @@ public final class RetryLoop implements AutoCloseable {
 
     /** Makes the outcome of an operation from that of its attempts, before anyone is told. */
     @FunctionalInterface
-    public interface Ending<A, R extends @Nullable Object> {
+    public interface ResultMapper<A, R extends @Nullable Object> {
         /** What the operation succeeds with. */
-        @Nullable R answered(A answer);
+        @Nullable R onSuccess(A answer);
 
         /** What the operation fails with. */
-        default Throwable failed(Throwable cause) {
+        default Throwable onFailure(Throwable cause) {
             return cause;
         }
     }
@@ -76,7 +77,7 @@ public final class RetryLoop implements AutoCloseable {
 
     /** The same for attempts that may overlap: the first answer counts. */
     public <A> CompletableFuture<A> run(
-            Deadline deadline, Function<Turn, CompletableFuture<A>> attempt) {
+            Deadline deadline, Function<AttemptContext, CompletableFuture<A>> attempt) {
         return run(deadline, attempt, answer -> answer);
     }
 
@@ -86,7 +87,9 @@ public final class RetryLoop implements AutoCloseable {
      * @param ending one of its methods is called, once
      */
     public <A, R extends @Nullable Object> CompletableFuture<R> run(
-            Deadline deadline, Function<Turn, CompletableFuture<A>> attempt, Ending<A, R> ending) {
+            Deadline deadline,
+            Function<AttemptContext, CompletableFuture<A>> attempt,
+            ResultMapper<A, R> ending) {
         Operation<A, R> operation = new Operation<>(deadline, attempt, ending);
         operation.tryOnce();
         return operation.result;
@@ -99,13 +102,13 @@ public final class RetryLoop implements AutoCloseable {
     }
 
     /** One operation. Attempts begin one after the other, so fields need no lock. */
-    private final class Operation<A, R extends @Nullable Object> implements Turn {
+    private final class Operation<A, R extends @Nullable Object> implements AttemptContext {
         private final CompletableFuture<R> result = new CompletableFuture<>();
         private final AtomicBoolean over = new AtomicBoolean(); // two attempts may end it at a time
         private final Backoff backoff = newBackoff();
         private final Deadline deadline;
-        private final Function<Turn, CompletableFuture<A>> attempt;
-        private final Ending<A, R> ending;
+        private final Function<AttemptContext, CompletableFuture<A>> attempt;
+        private final ResultMapper<A, R> ending;
         private int hops; // attempts made at once since the last pause
         private final AtomicInteger overtaken = new AtomicInteger(); // attempts that go on
         private volatile @Nullable Throwable end; // if no attempt that goes on succeeds
@@ -113,8 +116,8 @@ public final class RetryLoop implements AutoCloseable {
 
         Operation(
                 Deadline deadline,
-                Function<Turn, CompletableFuture<A>> attempt,
-                Ending<A, R> ending) {
+                Function<AttemptContext, CompletableFuture<A>> attempt,
+                ResultMapper<A, R> ending) {
             this.deadline = deadline;
             this.attempt = attempt;
             this.ending = ending;
@@ -122,7 +125,7 @@ public final class RetryLoop implements AutoCloseable {
 
         void tryOnce() {
             if (!over.get()) { // else one that was overtaken has been answered meanwhile
-                started(() -> attempt.apply(this)).whenComplete(this::ended);
+                Futures.started(() -> attempt.apply(this)).whenComplete(this::ended);
             }
         }
 
@@ -153,7 +156,7 @@ public final class RetryLoop implements AutoCloseable {
                 succeed(answer);
                 return;
             }
-            Throwable cause = unwrap(error);
+            Throwable cause = Futures.unwrap(error);
             if (cause == OVERTAKEN) {
                 boolean wasLast = overtaken.decrementAndGet() == 0;
                 Throwable end = this.end;
@@ -180,7 +183,7 @@ public final class RetryLoop implements AutoCloseable {
         private void succeed(A answer) {
             if (over.compareAndSet(false, true)) {
                 try {
-                    result.complete(ending.answered(answer));
+                    result.complete(ending.onSuccess(answer));
                 } catch (RuntimeException | Error e) { // else whoever waits would do so for ever
                     result.completeExceptionally(e);
                 }
@@ -190,7 +193,7 @@ public final class RetryLoop implements AutoCloseable {
         private void fail(Throwable cause) {
             if (over.compareAndSet(false, true)) {
                 try {
-                    result.completeExceptionally(ending.failed(cause));
+                    result.completeExceptionally(ending.onFailure(cause));
                 } catch (RuntimeException | Error e) {
                     result.completeExceptionally(e);
                 }
@@ -219,7 +222,7 @@ public final class RetryLoop implements AutoCloseable {
             long pauseNanos = failed.pauseNanos() + backoff.nextPauseNanos();
             if (!isTimeFor(pauseNanos)) {
                 // An attempt that the deadline cut off knows less than the one before it.
-                giveUp(deadline.isOver() && before != null ? before : failed);
+                giveUp(deadline.isExpired() && before != null ? before : failed);
             } else {
                 hops = 0;
                 before = failed;
@@ -232,30 +235,8 @@ public final class RetryLoop implements AutoCloseable {
         }
     }
 
-    /** What an attempt throws fails its future. */
-    public static <A> CompletableFuture<A> started(Supplier<CompletableFuture<A>> attempt) {
-        try {
-            return attempt.get();
-        } catch (RuntimeException | Error e) { // else whoever waits would do so for ever
-            return CompletableFuture.failedFuture(e);
-        }
-    }
-
     /** What an operation fails with that closing has cut short and that had no effect. */
     public static UnavailableException clientClosed() {
         return new UnavailableException("the client was closed before an answer came");
-    }
-
-    /** Why a future that is done failed. */
-    public static Throwable failureOf(CompletableFuture<?> failed) {
-        return failed.handle(
-                        (answer, error) -> error == null ? new AssertionError() : unwrap(error))
-                .join();
-    }
-
-    /** What really happened, without the wrapping of a dependent future. */
-    public static Throwable unwrap(Throwable error) {
-        Throwable cause = error.getCause();
-        return error instanceof CompletionException && cause != null ? cause : error;
     }
 }

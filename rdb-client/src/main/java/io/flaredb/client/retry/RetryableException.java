@@ -11,7 +11,7 @@ public final class RetryableException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
     private final long pauseNanos;
-    private final boolean atOnce;
+    private final boolean withoutBackoff;
 
     public RetryableException(String message) {
         this(message, 0, null);
@@ -28,17 +28,17 @@ public final class RetryableException extends RuntimeException {
             String message, long pauseNanos, boolean atOnce, @Nullable Throwable cause) {
         super(message, cause, false, false); // no stack trace: thrown by the thousand under load
         this.pauseNanos = pauseNanos;
-        this.atOnce = atOnce;
+        this.withoutBackoff = atOnce;
     }
 
     /** It is known now what to do better: no pause is needed, unless this happens in a row. */
-    public static RetryableException atOnce(String message) {
+    public static RetryableException withoutBackoff(String message) {
         return new RetryableException(message, 0, true, null);
     }
 
     /** Whether the next attempt should be made without a pause. */
     public boolean isAtOnce() {
-        return atOnce;
+        return withoutBackoff;
     }
 
     /** How long to wait at least. */

@@ -1,7 +1,8 @@
 /**
- * Attempts at an operation: until when, with which pauses, on which timer thread.
+ * Deadlines, backoff and the retry loop that remote and embedded backends share. Internal API.
  *
- * <p>Not part of the API: public only because the packages of the client share it.
+ * <p>The first attempt runs on the caller's thread. Later attempts run on the thread that reported
+ * the failure or on the timer thread, so they must not block.
  */
 @NullMarked
 package io.flaredb.client.retry;

@@ -5,8 +5,8 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.ConsistencyReport;
 import io.flaredb.client.KeyValue;
-import io.flaredb.client.RegionCheck;
 import io.flaredb.client.RegionInfo;
 import io.flaredb.client.StoreInfo;
 import io.flaredb.client.TimestampRange;
@@ -93,7 +93,7 @@ public interface Backend extends AutoCloseable {
     CompletableFuture<Void> removePeer(long regionId, long storeId, Deadline deadline);
 
     /** Replicas that do not answer in time are told of in the answer. */
-    CompletableFuture<RegionCheck> checkRegion(long regionId, Deadline deadline);
+    CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline);
 
     /**
      * Ends what is under way, see {@link io.flaredb.client.FlareDb#close}. Closing twice is fine.

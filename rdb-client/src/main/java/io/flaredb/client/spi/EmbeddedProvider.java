@@ -1,7 +1,7 @@
 package io.flaredb.client.spi;
 
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.retry.Timer;
+import io.flaredb.client.concurrent.Timer;
 import java.nio.file.Path;
 
 /** Opens a store inside this process. Found by {@link java.util.ServiceLoader}. */

@@ -1,8 +1,9 @@
 /**
- * What the API stands on: a {@link io.flaredb.client.spi.Backend} is either a cluster reached over
- * the network or a store inside this process.
+ * The interface between the client's operations and a {@link io.flaredb.client.spi.Backend}, which
+ * is either a remote cluster or an embedded store. Only FlareDB's own modules may use it;
+ * applications use {@link io.flaredb.client}.
  *
- * <p>For the modules of FlareDB only; applications use {@link io.flaredb.client}.
+ * <p>Implementations are thread-safe and may complete futures on any thread.
  */
 @NullMarked
 package io.flaredb.client.spi;

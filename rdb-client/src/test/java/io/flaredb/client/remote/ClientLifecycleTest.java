@@ -10,9 +10,10 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.remote.ScriptedStore.Step;
+import io.flaredb.client.scripted.ScriptedStore.Step;
+import io.flaredb.client.scripted.SingleStoreFixture;
 import java.lang.management.ManagementFactory;
 import java.net.InetSocketAddress;
 import java.net.ProxySelector;
@@ -30,7 +31,7 @@ import org.junit.jupiter.api.parallel.Isolated;
 
 /** Closing, bounds, interrupts, and the threads that results arrive on. */
 @Isolated("counts the open files of the process")
-class ClientLifecycleTest extends RemoteTest {
+class ClientLifecycleTest extends SingleStoreFixture {
     @Test
     void failsWhatIsUnderWayWhenClosed() {
         store.hangFromNowOn();
@@ -75,7 +76,7 @@ class ClientLifecycleTest extends RemoteTest {
         db.close();
 
         assertThatThrownBy(() -> db.raw().get(KEY))
-                .isInstanceOf(RefusedException.class)
+                .isInstanceOf(RequestRejectedException.class)
                 .hasMessage("this client is closed");
     }
 

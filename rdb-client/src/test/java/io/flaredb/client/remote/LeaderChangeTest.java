@@ -7,7 +7,12 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.remote.ScriptedStore.Step;
+import io.flaredb.client.scripted.ReplicatedFixture;
+import io.flaredb.client.scripted.ScriptedPlacement;
+import io.flaredb.client.scripted.ScriptedStore;
+import io.flaredb.client.scripted.ScriptedStore.Step;
+import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.transport.LargeRequestLimiter;
 import io.flaredb.proto.kv.ClusterMismatch;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
@@ -29,8 +34,8 @@ import org.junit.jupiter.params.provider.MethodSource;
 /**
  * One server dies, hangs or hands its leadership over, and the client goes on without a restart.
  */
-class LeaderChangeTest extends ReplicatedTest {
-    private static final Bytes LARGE = Bytes.wrap(new byte[LargeRequests.LARGE_BYTES]);
+class LeaderChangeTest extends ReplicatedFixture {
+    private static final Bytes LARGE = Bytes.wrap(new byte[LargeRequestLimiter.LARGE_BYTES]);
 
     /** Afterwards no call is sent to it, as it could be to one whose death is not noticed yet. */
     private void killTheLeader() {
@@ -319,9 +324,9 @@ class LeaderChangeTest extends ReplicatedTest {
     void goesOnAskingAStoreAboutTheRegionsItHolds() {
         RegionRoute all = ScriptedPlacement.replicated(1, 1, addresses());
         RegionRoute.Builder upToM = all.toBuilder();
-        upToM.getRegionBuilder().setEndKey(Wire.of(Bytes.utf8("m")));
+        upToM.getRegionBuilder().setEndKey(KvMessageMapper.toProto(Bytes.utf8("m")));
         RegionRoute.Builder fromM = all.toBuilder();
-        fromM.getRegionBuilder().setId(2).setStartKey(Wire.of(Bytes.utf8("m")));
+        fromM.getRegionBuilder().setId(2).setStartKey(KvMessageMapper.toProto(Bytes.utf8("m")));
         placement.routes = List.of(upToM.build(), fromM.build());
         db.raw().get(Bytes.utf8("a"));
         db.raw().get(Bytes.utf8("z"));

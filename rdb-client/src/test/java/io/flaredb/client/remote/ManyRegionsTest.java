@@ -1,6 +1,6 @@
 package io.flaredb.client.remote;
 
-import static io.flaredb.client.remote.ScriptedPlacement.route;
+import static io.flaredb.client.scripted.ScriptedPlacement.route;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
@@ -14,10 +14,14 @@ import io.flaredb.client.CorruptionException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RefusedException;
 import io.flaredb.client.RegionInfo;
-import io.flaredb.client.Resolution;
-import io.flaredb.client.remote.ScriptedStore.Step;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.scripted.ScriptedRequests;
+import io.flaredb.client.scripted.ScriptedServer;
+import io.flaredb.client.scripted.ScriptedStore;
+import io.flaredb.client.scripted.ScriptedStore.Step;
+import io.flaredb.client.scripted.SingleStoreFixture;
 import io.flaredb.proto.kv.EpochNotMatch;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.RequestId;
@@ -34,7 +38,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** Operations that span regions: up to "h" on the one store, then up to "p" and on on another. */
-class ManyRegionsTest extends RemoteTest {
+class ManyRegionsTest extends SingleStoreFixture {
     private final ScriptedStore other = new ScriptedStore();
     private ScriptedServer otherServer;
 
@@ -192,7 +196,7 @@ class ManyRegionsTest extends RemoteTest {
                         inPart ->
                                 assertThat(inPart.resolve())
                                         .isEqualTo(
-                                                new Resolution.WrittenInPart(
+                                                new WriteOutcome.PartiallyWritten(
                                                         letters('h', 'z'), letters('a', 'g'))));
     }
 
@@ -217,7 +221,7 @@ class ManyRegionsTest extends RemoteTest {
         assertThat(unknown).hasMessageStartingWith("the batch was written in part, in 2 of 3");
         store.fromNowOn(new Step.Answer());
 
-        assertThat(unknown.resolve()).isEqualTo(new Resolution.Written());
+        assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Written());
         assertThat(store.raw).hasSize(7);
     }
 
@@ -232,7 +236,7 @@ class ManyRegionsTest extends RemoteTest {
         store.fromNowOn(new Step.Answer());
         other.fromNowOn(new Step.Answer());
 
-        assertThat(unknown.resolve()).isEqualTo(new Resolution.NotDone());
+        assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.NotApplied());
     }
 
     @Test
@@ -277,7 +281,7 @@ class ManyRegionsTest extends RemoteTest {
         other.then(diskFull, diskFull);
 
         assertThatThrownBy(() -> db.raw().batchPut(alphabet()))
-                .isInstanceOf(RefusedException.class);
+                .isInstanceOf(RequestRejectedException.class);
     }
 
     @Test

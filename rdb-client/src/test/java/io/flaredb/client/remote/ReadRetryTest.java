@@ -7,7 +7,9 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.remote.ScriptedStore.Step;
+import io.flaredb.client.scripted.ScriptedStore.Step;
+import io.flaredb.client.scripted.SilentHost;
+import io.flaredb.client.scripted.SingleStoreFixture;
 import io.grpc.Status;
 import java.time.Duration;
 import java.util.Optional;
@@ -17,7 +19,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** A read changes nothing, so it is tried again until its deadline. */
-class ReadRetryTest extends RemoteTest {
+class ReadRetryTest extends SingleStoreFixture {
     @ParameterizedTest
     @EnumSource(
             value = Status.Code.class,

@@ -3,16 +3,17 @@ package io.flaredb.client.remote;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.client.ConsistencyReport;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RegionCheck;
+import io.flaredb.client.scripted.ReplicatedFixture;
 import io.flaredb.proto.region.GetHashResponse;
 import io.grpc.Status;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** What operators do by hand: it goes to the leader of the region, wherever that is. */
-class RegionAdminTest extends ReplicatedTest {
+class RegionAdminTest extends ReplicatedFixture {
     private static final GetHashResponse CHECK =
             GetHashResponse.newBuilder()
                     .setIndex(70)
@@ -77,14 +78,14 @@ class RegionAdminTest extends ReplicatedTest {
 
     @Test
     void findsReplicasEqual() {
-        RegionCheck check = db.cluster().checkRegion(1);
+        ConsistencyReport check = db.cluster().checkRegion(1);
 
         assertThat(check.index()).isEqualTo(70);
         assertThat(check.replicas())
                 .containsExactly(
-                        new RegionCheck.Computed(1, -7, 3, 4),
-                        new RegionCheck.Computed(2, -7, 3, 4),
-                        new RegionCheck.Computed(3, -7, 3, 4));
+                        new ConsistencyReport.Computed(1, -7, 3, 4),
+                        new ConsistencyReport.Computed(2, -7, 3, 4),
+                        new ConsistencyReport.Computed(3, -7, 3, 4));
         assertThat(check.isConsistent()).isTrue();
         assertThat(secondRegions.checked).containsExactly(firstRegions.region.getPeers(1));
     }
@@ -93,9 +94,9 @@ class RegionAdminTest extends ReplicatedTest {
     void findsAReplicaThatDiffers() {
         thirdRegions.check = CHECK.toBuilder().setChecksum(8).build();
 
-        RegionCheck check = db.cluster().checkRegion(1);
+        ConsistencyReport check = db.cluster().checkRegion(1);
 
-        assertThat(check.replicas().get(2)).isEqualTo(new RegionCheck.Computed(3, 8, 3, 4));
+        assertThat(check.replicas().get(2)).isEqualTo(new ConsistencyReport.Computed(3, 8, 3, 4));
         assertThat(check.isConsistent()).isFalse();
     }
 
@@ -103,11 +104,11 @@ class RegionAdminTest extends ReplicatedTest {
     void comparesNothingThatWasLookedAtApart() {
         thirdRegions.check = CHECK.toBuilder().setIndex(71).build();
 
-        RegionCheck check = db.cluster().checkRegion(1);
+        ConsistencyReport check = db.cluster().checkRegion(1);
 
         assertThat(check.replicas().get(2))
                 .isEqualTo(
-                        new RegionCheck.Missing(
+                        new ConsistencyReport.Missing(
                                 3, "looked at log index 71, another replica at 70"));
         assertThat(check.isConsistent()).isFalse();
     }
@@ -116,12 +117,12 @@ class RegionAdminTest extends ReplicatedTest {
     void tellsOfAReplicaThatCannotBeAsked() {
         secondServer.goAway();
 
-        RegionCheck check = db.cluster().checkRegion(1);
+        ConsistencyReport check = db.cluster().checkRegion(1);
 
-        assertThat(check.replicas().get(0)).isEqualTo(new RegionCheck.Computed(1, -7, 3, 4));
+        assertThat(check.replicas().get(0)).isEqualTo(new ConsistencyReport.Computed(1, -7, 3, 4));
         assertThat(check.replicas().get(1))
                 .isInstanceOfSatisfying(
-                        RegionCheck.Missing.class,
+                        ConsistencyReport.Missing.class,
                         missing ->
                                 assertThat(missing.reason())
                                         .startsWith("store 2 at " + secondServer.address())
@@ -133,13 +134,13 @@ class RegionAdminTest extends ReplicatedTest {
     void waitsForASlowReplicaUntilItsTimeoutIsNear() {
         secondRegions.check = null;
 
-        RegionCheck check = impatient().cluster().checkRegion(1);
+        ConsistencyReport check = impatient().cluster().checkRegion(1);
 
         assertThat(check.replicas())
                 .containsExactly(
-                        new RegionCheck.Computed(1, -7, 3, 4),
-                        new RegionCheck.Missing(
+                        new ConsistencyReport.Computed(1, -7, 3, 4),
+                        new ConsistencyReport.Missing(
                                 2, "store 2 at " + secondServer.address() + " has not answered"),
-                        new RegionCheck.Computed(3, -7, 3, 4));
+                        new ConsistencyReport.Computed(3, -7, 3, 4));
     }
 }

@@ -1,13 +1,16 @@
 package io.flaredb.client.remote;
 
-import static io.flaredb.client.remote.ScriptedPlacement.route;
+import static io.flaredb.client.scripted.ScriptedPlacement.route;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.remote.ScriptedStore.Step;
+import io.flaredb.client.scripted.ScriptedServer;
+import io.flaredb.client.scripted.ScriptedStore;
+import io.flaredb.client.scripted.ScriptedStore.Step;
+import io.flaredb.client.scripted.SingleStoreFixture;
 import io.flaredb.proto.kv.ClusterMismatch;
 import io.flaredb.proto.kv.EpochNotMatch;
 import io.flaredb.proto.kv.KeyNotInRegion;
@@ -24,7 +27,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** A region error says that nothing has happened: it is heeded, and the request sent again. */
-class RegionErrorTest extends RemoteTest {
+class RegionErrorTest extends SingleStoreFixture {
     static Stream<RegionError> passing() {
         return Stream.of(
                 RegionError.newBuilder().setNotLeader(NotLeader.getDefaultInstance()).build(),
@@ -85,7 +88,7 @@ class RegionErrorTest extends RemoteTest {
                                 .build()));
 
         assertThatThrownBy(() -> db.raw().put(KEY, VALUE))
-                .isInstanceOf(RefusedException.class)
+                .isInstanceOf(RequestRejectedException.class)
                 .hasMessage("store 1 at " + storeServer.address() + " refuses writes: disk full");
     }
 

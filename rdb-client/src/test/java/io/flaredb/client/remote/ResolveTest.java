@@ -1,6 +1,6 @@
 package io.flaredb.client.remote;
 
-import static io.flaredb.client.remote.ScriptedRequests.forgotten;
+import static io.flaredb.client.scripted.ScriptedRequests.forgotten;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
@@ -12,10 +12,11 @@ import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.Resolution;
 import io.flaredb.client.VersionedValue;
-import io.flaredb.client.remote.ScriptedStore.Step;
-import io.flaredb.client.retry.RetryLoop;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.scripted.ScriptedStore.Step;
+import io.flaredb.client.scripted.SingleStoreFixture;
 import io.flaredb.proto.kv.RequestId;
 import io.grpc.Status;
 import java.util.List;
@@ -31,7 +32,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** What an exception of unknown outcome finds out when it is asked. */
-class ResolveTest extends RemoteTest {
+class ResolveTest extends SingleStoreFixture {
     private static final Step HANG = new Step.ApplyAndHang();
     private static final Step NEVER_ARRIVES = new Step.Fail(Status.UNAVAILABLE);
     private static final Step WELL = new Step.Answer();
@@ -64,7 +65,7 @@ class ResolveTest extends RemoteTest {
     void findsThatASwapHasHappened() {
         OutcomeUnknownException unknown = unknown(HANG, () -> db.cas().put(KEY, 0, VALUE));
 
-        assertThat(unknown.resolve()).isEqualTo(new Resolution.Swap(new CasResult.Swapped(1)));
+        assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Swap(new CasResult.Swapped(1)));
     }
 
     @Test
@@ -72,7 +73,7 @@ class ResolveTest extends RemoteTest {
         store.cas.put(KEY, new VersionedValue(10, VALUE));
         OutcomeUnknownException unknown = unknown(HANG, () -> db.cas().put(KEY, 5, VALUE));
 
-        Resolution.Swap resolved = (Resolution.Swap) unknown.resolve();
+        WriteOutcome.Swap resolved = (WriteOutcome.Swap) unknown.resolve();
 
         assertThat(resolved.result())
                 .isInstanceOfSatisfying(
@@ -88,16 +89,16 @@ class ResolveTest extends RemoteTest {
 
         assertThat(unknown.resolve())
                 .isEqualTo(
-                        new Resolution.Batch(
+                        new WriteOutcome.Batch(
                                 new CasBatchResult.Swapped(Map.of(KEY, 1L, VALUE, 0L))));
     }
 
     @Test
     void findsThatRawWritesHaveHappened() {
         assertThat(unknown(HANG, () -> db.raw().put(KEY, VALUE)).resolve())
-                .isEqualTo(new Resolution.Written());
+                .isEqualTo(new WriteOutcome.Written());
         assertThat(unknown(HANG, () -> db.raw().batchPut(Map.of(KEY, VALUE))).resolve())
-                .isEqualTo(new Resolution.Written());
+                .isEqualTo(new WriteOutcome.Written());
     }
 
     @Test
@@ -105,7 +106,7 @@ class ResolveTest extends RemoteTest {
         store.then(WELL); // it reads
         OutcomeUnknownException unknown = unknown(HANG, () -> db.cas().update(KEY, v -> VALUE));
 
-        assertThat(unknown.resolve()).isEqualTo(new Resolution.Swap(new CasResult.Swapped(1)));
+        assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Swap(new CasResult.Swapped(1)));
     }
 
     @Test
@@ -113,9 +114,9 @@ class ResolveTest extends RemoteTest {
         OutcomeUnknownException unknown = unknown(NEVER_ARRIVES, () -> db.raw().put(KEY, VALUE));
         assertThat(store.raw).isEmpty();
 
-        assertThat(unknown.resolve()).isEqualTo(new Resolution.NotDone());
+        assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.NotApplied());
         int calls = store.calls();
-        assertThat(unknown.resolve()).isEqualTo(new Resolution.NotDone());
+        assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.NotApplied());
         assertThat(store.calls()).isEqualTo(calls); // it is final
     }
 
@@ -138,7 +139,7 @@ class ResolveTest extends RemoteTest {
         OutcomeUnknownException unknown = unknown(HANG, () -> db.raw().put(KEY, VALUE));
         store.then(NEVER_ARRIVES, NEVER_ARRIVES);
 
-        assertThat(unknown.resolve()).isEqualTo(new Resolution.Written());
+        assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Written());
     }
 
     @Test
@@ -148,8 +149,8 @@ class ResolveTest extends RemoteTest {
         OutcomeUnknownException still = unknown(NEVER_ARRIVES, unknown::resolve);
 
         assertThat(still).hasMessageContaining("could not be found out: store 1 at ");
-        assertThat(still.resolve()).isEqualTo(new Resolution.Written());
-        assertThat(unknown.resolve()).isEqualTo(new Resolution.Written());
+        assertThat(still.resolve()).isEqualTo(new WriteOutcome.Written());
+        assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Written());
     }
 
     @Test
@@ -178,21 +179,21 @@ class ResolveTest extends RemoteTest {
             store.fromNowOn(HANG);
             AtomicReference<String> ranOn = new AtomicReference<>();
 
-            Resolution resolution =
+            WriteOutcome resolution =
                     own.raw()
                             .async()
                             .put(KEY, VALUE)
-                            .<Resolution>thenApply(done -> new Resolution.NotDone())
+                            .<WriteOutcome>thenApply(done -> new WriteOutcome.NotApplied())
                             .exceptionallyCompose(error -> {
                                 store.fromNowOn(WELL);
-                                return ((OutcomeUnknownException) RetryLoop.unwrap(error))
+                                return ((OutcomeUnknownException) Futures.unwrap(error))
                                         .resolveAsync()
                                         .whenComplete((r, e) ->
                                                 ranOn.set(Thread.currentThread().getName()));
                             })
                             .join();
 
-            assertThat(resolution).isEqualTo(new Resolution.Written());
+            assertThat(resolution).isEqualTo(new WriteOutcome.Written());
             assertThat(ranOn).hasValue("my-own-thread");
         }
     }
@@ -202,19 +203,18 @@ class ResolveTest extends RemoteTest {
         try (FlareDb own = connect(IMPATIENT.withExecutor(executor))) {
             store.fromNowOn(HANG);
 
-            Resolution resolution =
+            WriteOutcome resolution =
                     own.raw()
                             .async()
                             .put(KEY, VALUE)
-                            .<Resolution>thenApply(done -> new Resolution.NotDone())
+                            .<WriteOutcome>thenApply(done -> new WriteOutcome.NotApplied())
                             .exceptionally(error -> {
                                 store.fromNowOn(WELL);
-                                return ((OutcomeUnknownException) RetryLoop.unwrap(error))
-                                        .resolve();
+                                return ((OutcomeUnknownException) Futures.unwrap(error)).resolve();
                             })
                             .join();
 
-            assertThat(resolution).isEqualTo(new Resolution.Written());
+            assertThat(resolution).isEqualTo(new WriteOutcome.Written());
         }
     }
 
@@ -227,9 +227,9 @@ class ResolveTest extends RemoteTest {
         store.fromNowOn(WELL);
 
         Thread.currentThread().interrupt(); // as the caller's is
-        Resolution resolution = unknown.resolve();
+        WriteOutcome resolution = unknown.resolve();
         assertThat(Thread.interrupted()).isTrue();
-        assertThat(resolution).isEqualTo(new Resolution.Swap(new CasResult.Swapped(1)));
+        assertThat(resolution).isEqualTo(new WriteOutcome.Swap(new CasResult.Swapped(1)));
     }
 
     @Test
@@ -243,7 +243,7 @@ class ResolveTest extends RemoteTest {
                 interrupted(() -> db.cas().update(KEY, Optional::orElseThrow), 2);
         store.fromNowOn(WELL);
 
-        assertThat(unknown.resolve()).isEqualTo(new Resolution.Swap(new CasResult.Swapped(8)));
+        assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Swap(new CasResult.Swapped(8)));
     }
 
     @Test
@@ -281,7 +281,7 @@ class ResolveTest extends RemoteTest {
         try {
             return future.join();
         } catch (CompletionException e) {
-            throw (OutcomeUnknownException) RetryLoop.unwrap(e);
+            throw (OutcomeUnknownException) Futures.unwrap(e);
         }
     }
 
@@ -318,6 +318,6 @@ class ResolveTest extends RemoteTest {
 
         assertThatThrownBy(unknown::resolve)
                 .isInstanceOf(OutcomeUnknownException.class)
-                .hasMessage("there is nobody to ask what became of it: it was sent");
+                .hasMessage("the outcome cannot be resolved: it was sent");
     }
 }

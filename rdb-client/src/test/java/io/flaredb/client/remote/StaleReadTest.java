@@ -7,7 +7,9 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.RawKv;
 import io.flaredb.client.VersionedValue;
-import io.flaredb.client.remote.ScriptedStore.Step;
+import io.flaredb.client.scripted.ReplicatedFixture;
+import io.flaredb.client.scripted.ScriptedPlacement;
+import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.proto.kv.EpochNotMatch;
 import io.flaredb.proto.kv.KeyNotInRegion;
 import io.flaredb.proto.kv.RegionContext;
@@ -17,7 +19,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** Reads that any replica may answer. */
-class StaleReadTest extends ReplicatedTest {
+class StaleReadTest extends ReplicatedFixture {
     @BeforeEach
     void answerReads() {
         second.refuseFromNowOn(null);

@@ -10,8 +10,9 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
-import io.flaredb.client.remote.ScriptedStore.Step;
 import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.scripted.ScriptedStore.Step;
+import io.flaredb.client.scripted.SingleStoreFixture;
 import io.grpc.Status;
 import java.util.ArrayList;
 import java.util.List;
@@ -26,7 +27,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Compare-and-swap, and the loop that is built on it. */
-class UpdateTest extends RemoteTest {
+class UpdateTest extends SingleStoreFixture {
     private static Bytes plusOne(Optional<Bytes> value) {
         long current = value.map(bytes -> Long.parseLong(bytes.utf8())).orElse(0L);
         return Bytes.utf8(Long.toString(current + 1));
@@ -128,7 +129,7 @@ class UpdateTest extends RemoteTest {
         Deadline over = Deadline.after(IMPATIENT.timeout().multipliedBy(2));
         Function<Optional<Bytes>, Bytes> slow =
                 value -> {
-                    await().until(over::isOver);
+                    await().until(over::isExpired);
                     return VALUE;
                 };
 

@@ -4,8 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.concurrent.Timer;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;
@@ -47,11 +49,11 @@ class RetryLoopTest {
 
     @Test
     void stopsAtAFailureForGood() {
-        var attempt = failing(new RetryableException("a"), new RefusedException("no"));
+        var attempt = failing(new RetryableException("a"), new RequestRejectedException("no"));
 
         assertThatThrownBy(retry.run(later, attempt)::join)
                 .cause()
-                .isInstanceOf(RefusedException.class)
+                .isInstanceOf(RequestRejectedException.class)
                 .hasMessage("no");
     }
 
@@ -59,11 +61,11 @@ class RetryLoopTest {
     void takesWhatAnAttemptThrowsForItsFailure() {
         Supplier<CompletableFuture<String>> attempt =
                 () -> {
-                    throw new RefusedException("no");
+                    throw new RequestRejectedException("no");
                 };
         assertThatThrownBy(retry.run(later, attempt)::join)
                 .cause()
-                .isInstanceOf(RefusedException.class);
+                .isInstanceOf(RequestRejectedException.class);
     }
 
     @Test
@@ -138,7 +140,7 @@ class RetryLoopTest {
         retry.close();
         timer.close(); // which ends the pause
 
-        assertThat(RetryLoop.failureOf(result))
+        assertThat(Futures.failureOf(result))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage("the client was closed before an answer came");
         assertThat(attempts).hasValue(1);
@@ -146,7 +148,9 @@ class RetryLoopTest {
 
     /** Each lets the next one begin, but for the last. */
     private static CompletableFuture<String> oneOfThree(
-            List<CompletableFuture<String>> attempts, RetryLoop.Turn turn, RetryableException why) {
+            List<CompletableFuture<String>> attempts,
+            RetryLoop.AttemptContext turn,
+            RetryableException why) {
         CompletableFuture<String> begun = new CompletableFuture<>();
         attempts.add(begun);
         if (attempts.size() < 3) {
@@ -177,12 +181,14 @@ class RetryLoopTest {
         CompletableFuture<Boolean> result =
                 retry.run(
                         later,
-                        turn -> oneOfThree(attempts, turn, RetryableException.atOnce("slow")),
+                        turn ->
+                                oneOfThree(
+                                        attempts, turn, RetryableException.withoutBackoff("slow")),
                         answers::add);
 
         attempts.get(1).complete("first");
         attempts.get(0).complete("late");
-        attempts.get(2).completeExceptionally(RetryableException.atOnce("elsewhere"));
+        attempts.get(2).completeExceptionally(RetryableException.withoutBackoff("elsewhere"));
 
         assertThat(result).isCompletedWithValue(true);
         assertThat(answers).containsExactly("first");
@@ -219,9 +225,10 @@ class RetryLoopTest {
                                 CompletableFuture<String> begun = new CompletableFuture<>();
                                 attempts.add(begun);
                                 if (attempts.size() == 1) {
-                                    turn.goOn(RetryableException.atOnce("slow"));
+                                    turn.goOn(RetryableException.withoutBackoff("slow"));
                                 } else {
-                                    begun.completeExceptionally(new RefusedException("full"));
+                                    begun.completeExceptionally(
+                                            new RequestRejectedException("full"));
                                 }
                                 return begun;
                             });
@@ -235,7 +242,7 @@ class RetryLoopTest {
         CompletableFuture<String> refused = secondRefused.get();
         assertThat(refused).isNotDone();
         attempts.get(0).completeExceptionally(RetryLoop.OVERTAKEN);
-        assertThat(RetryLoop.failureOf(refused)).hasMessage("full");
+        assertThat(Futures.failureOf(refused)).hasMessage("full");
     }
 
     private static RetryableException longPause() {
@@ -244,7 +251,7 @@ class RetryLoopTest {
 
     @Test
     void makesSomeAttemptsAtOnceAndPausesThen() {
-        RetryableException hint = RetryableException.atOnce("elsewhere");
+        RetryableException hint = RetryableException.withoutBackoff("elsewhere");
         var done = retry.run(later, failing(hint, hint, hint));
         assertThat(done).isCompletedWithValue("done");
 

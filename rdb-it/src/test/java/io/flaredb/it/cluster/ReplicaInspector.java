@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.ConsistencyReport;
+import io.flaredb.client.ConsistencyReport.Computed;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.RegionCheck;
-import io.flaredb.client.RegionCheck.Computed;
 import io.flaredb.client.RegionInfo;
 import io.flaredb.it.process.FlareProcess;
 import java.time.Duration;
@@ -68,7 +68,7 @@ public final class ReplicaInspector {
         boolean all = true;
         try {
             for (RegionInfo region : db.cluster().regions()) {
-                RegionCheck check = db.cluster().checkRegion(region.id());
+                ConsistencyReport check = db.cluster().checkRegion(region.id());
                 found.add(check.toString());
                 assertThat(contents(check)).as(check.toString()).hasSizeLessThan(2);
                 all &= check.isConsistent() && check.replicas().size() == replicas;
@@ -82,7 +82,7 @@ public final class ReplicaInspector {
     }
 
     /** Returns the distinct checksums and key counts of the replicas that responded. */
-    private static Set<Computed> contents(RegionCheck check) {
+    private static Set<Computed> contents(ConsistencyReport check) {
         return check.replicas().stream()
                 .filter(Computed.class::isInstance)
                 .map(Computed.class::cast)

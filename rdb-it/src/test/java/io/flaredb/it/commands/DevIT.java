@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ReadyLine;
@@ -42,7 +42,7 @@ class DevIT {
                 assertThat(remote.tso().next()).isGreaterThan(before);
                 before = remote.tso().next();
             }
-            assertThatExceptionOfType(RefusedException.class)
+            assertThatExceptionOfType(RequestRejectedException.class)
                     .isThrownBy(() -> FlareDb.openEmbedded(directory))
                     .withMessageContaining("in use")
                     .withMessageContaining(directory.toString());

@@ -8,7 +8,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.it.fault.SmallDisk;
 import io.flaredb.it.process.FirstRegion;
 import io.flaredb.it.process.FlareProcess;
@@ -58,7 +58,7 @@ class FullDiskIT {
             disk.fill(BYTES_LEFT);
             Map<Bytes, Bytes> acknowledged = new LinkedHashMap<>();
 
-            RefusedException rejected = writeUntilRejected(db, acknowledged);
+            RequestRejectedException rejected = writeUntilRejected(db, acknowledged);
 
             assertThat(rejected).hasMessageContaining("disk full");
             assertAllReadable(db, acknowledged);
@@ -128,7 +128,7 @@ class FullDiskIT {
             disk.fill(96 << 20); // the store reserves part of this space
             Map<Bytes, Bytes> acknowledged = new LinkedHashMap<>();
 
-            RefusedException rejected = writeUntilRejected(db, acknowledged);
+            RequestRejectedException rejected = writeUntilRejected(db, acknowledged);
 
             assertThat(rejected)
                     .hasMessageStartingWith("the embedded store refuses writes: ")
@@ -162,7 +162,8 @@ class FullDiskIT {
         }
     }
 
-    private static RefusedException writeUntilRejected(FlareDb db, Map<Bytes, Bytes> acknowledged) {
+    private static RequestRejectedException writeUntilRejected(
+            FlareDb db, Map<Bytes, Bytes> acknowledged) {
         for (int i = 0; i < MAX_WRITES; i++) {
             byte[] content = new byte[VALUE_BYTES];
             Arrays.fill(content, (byte) i);
@@ -171,7 +172,7 @@ class FullDiskIT {
             Optional<FlareDbException> failure = put(db, key, value);
             if (failure.isEmpty()) {
                 acknowledged.put(key, value);
-            } else if (failure.get() instanceof RefusedException rejected) {
+            } else if (failure.get() instanceof RequestRejectedException rejected) {
                 return rejected;
             }
         }
@@ -192,7 +193,7 @@ class FullDiskIT {
         try {
             db.raw().put(key, value);
             return Optional.empty();
-        } catch (OutcomeUnknownException | RefusedException e) {
+        } catch (OutcomeUnknownException | RequestRejectedException e) {
             return Optional.of(e);
         }
     }

@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.Resolution;
+import io.flaredb.client.WriteOutcome;
 import io.flaredb.it.fault.SyncWatch;
 import io.flaredb.it.process.Cli;
 import io.flaredb.it.process.FlareProcess;
@@ -136,9 +136,10 @@ class UnavailableIT {
                 cluster.server().resume();
             }
 
-            boolean written = unknown.resolve().equals(new Resolution.Written());
+            boolean written = unknown.resolve().equals(new WriteOutcome.Written());
             assertThat(unknown.resolve())
-                    .isEqualTo(written ? new Resolution.Written() : new Resolution.NotDone());
+                    .isEqualTo(
+                            written ? new WriteOutcome.Written() : new WriteOutcome.NotApplied());
             assertThat(db.raw().get(Bytes.utf8("k")))
                     .contains(Bytes.utf8(written ? "perhaps" : "before"));
             db.raw().put(Bytes.utf8("k"), Bytes.utf8("after"));

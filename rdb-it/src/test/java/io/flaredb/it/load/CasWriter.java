@@ -4,7 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
@@ -40,7 +40,7 @@ final class CasWriter implements VerifyingWriter {
                 case 1 -> compare(key, model, db.cas().get(key));
                 default -> put(db, key, model);
             }
-        } catch (UnavailableException | RefusedException e) {
+        } catch (UnavailableException | RequestRejectedException e) {
             report.rejected(e); // the operation had no effect, so the model is unchanged
         }
     }

@@ -4,7 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.it.load.LoadReport.Kind;
 import java.util.HashMap;
@@ -79,7 +79,7 @@ final class RawWriter implements VerifyingWriter {
         } catch (OutcomeUnknownException e) {
             model.unknown(state);
             report.unknown(e);
-        } catch (UnavailableException | RefusedException e) {
+        } catch (UnavailableException | RequestRejectedException e) {
             report.rejected(e); // the operation had no effect, so the model is unchanged
         }
     }

@@ -3,7 +3,7 @@ package io.flaredb.it.load;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.it.load.LoadReport.Kind;
@@ -34,7 +34,7 @@ final class SharedCounter implements VerifyingWriter {
         } catch (OutcomeUnknownException e) {
             unknown.incrementAndGet();
             report.unknown(e);
-        } catch (UnavailableException | RefusedException e) {
+        } catch (UnavailableException | RequestRejectedException e) {
             report.rejected(e);
         }
     }

@@ -4,9 +4,9 @@ import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RefusedException;
-import io.flaredb.client.Resolution;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.WriteOutcome;
 import io.flaredb.it.history.Recorder.Call;
 import io.flaredb.it.torture.Tally.End;
 import java.util.List;
@@ -61,7 +61,7 @@ final class Attempt {
             List<TorturedKey> keys,
             List<? extends Call<?, ?>> calls,
             Supplier<A> operation,
-            Function<Resolution, Ended<A>> settled) {
+            Function<WriteOutcome, Ended<A>> settled) {
         keys.forEach(TorturedKey::called);
         int region = keys.getFirst().region();
         try {
@@ -71,7 +71,7 @@ final class Attempt {
         } catch (FlareDbException e) {
             return switch (e) {
                 case UnavailableException unavailable -> noEffect(kind, region, calls);
-                case RefusedException refused -> {
+                case RequestRejectedException refused -> {
                     if (!mayRefuse) {
                         problems.report(Problems.Kind.UNEXPECTED_ERROR, kind + " " + refused);
                     }
@@ -95,7 +95,7 @@ final class Attempt {
             Tally.Kind kind,
             List<TorturedKey> keys,
             List<? extends Call<?, ?>> calls,
-            Function<Resolution, Ended<A>> settled) {
+            Function<WriteOutcome, Ended<A>> settled) {
         int region = keys.getFirst().region();
         try {
             Ended<A> ended = settled.apply(outcome.resolve());

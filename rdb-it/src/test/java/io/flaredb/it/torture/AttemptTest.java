@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.it.torture.Attempt.Ended;
 import io.flaredb.it.torture.Problems.Kind;
 import java.util.List;
@@ -30,7 +30,7 @@ class AttemptTest {
 
     @Test
     void takesARefusalForAProblemWhereNoDiskFails() {
-        fails(new RefusedException("full"));
+        fails(new RequestRejectedException("full"));
         assertThat(problems.count(Kind.UNEXPECTED_ERROR)).isEqualTo(1);
     }
 

@@ -7,7 +7,7 @@ import io.flaredb.client.CasOperation;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.KeyValue;
-import io.flaredb.client.RefusedException;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
@@ -126,7 +126,7 @@ final class Ballast {
                     };
             compare(written(keys, versioned), found, problems);
             tally.ended(kind, End.ACKNOWLEDGED, region);
-        } catch (UnavailableException | RefusedException e) {
+        } catch (UnavailableException | RequestRejectedException e) {
             tally.ended(kind, End.FAILED, region);
         } catch (CorruptionException e) {
             if (!damage.test(e)) {

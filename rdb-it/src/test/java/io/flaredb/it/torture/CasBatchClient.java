@@ -4,7 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasKv;
 import io.flaredb.client.CasOperation;
-import io.flaredb.client.Resolution;
+import io.flaredb.client.WriteOutcome;
 import io.flaredb.it.history.Recorder;
 import io.flaredb.it.history.Recorder.Call;
 import io.flaredb.it.history.VersionedRegister.Input;
@@ -146,17 +146,17 @@ final class CasBatchClient {
         return version;
     }
 
-    private static Ended<CasBatchResult> settled(Resolution resolution) {
+    private static Ended<CasBatchResult> settled(WriteOutcome resolution) {
         return switch (resolution) {
-            case Resolution.Batch(CasBatchResult result) -> new Ended.Answered<>(result);
-            case Resolution.NotDone notDone -> new Ended.NoEffect<>();
-            case Resolution.Written written -> throw notAskedFor(written);
-            case Resolution.WrittenInPart part -> throw notAskedFor(part);
-            case Resolution.Swap swap -> throw notAskedFor(swap);
+            case WriteOutcome.Batch(CasBatchResult result) -> new Ended.Answered<>(result);
+            case WriteOutcome.NotApplied notDone -> new Ended.NoEffect<>();
+            case WriteOutcome.Written written -> throw notAskedFor(written);
+            case WriteOutcome.PartiallyWritten part -> throw notAskedFor(part);
+            case WriteOutcome.Swap swap -> throw notAskedFor(swap);
         };
     }
 
-    private static IllegalStateException notAskedFor(Resolution resolution) {
+    private static IllegalStateException notAskedFor(WriteOutcome resolution) {
         return new IllegalStateException("a batch of swaps came to " + resolution);
     }
 }

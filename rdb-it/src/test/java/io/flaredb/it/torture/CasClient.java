@@ -3,8 +3,8 @@ package io.flaredb.it.torture;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasKv;
 import io.flaredb.client.CasResult;
-import io.flaredb.client.Resolution;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.WriteOutcome;
 import io.flaredb.it.history.Recorder;
 import io.flaredb.it.history.Recorder.Call;
 import io.flaredb.it.history.VersionedRegister.Input;
@@ -108,18 +108,18 @@ final class CasClient {
     }
 
     /** A conflict is remembered without the value, so it tells too little to be checked. */
-    private static Ended<CasResult> settled(Resolution resolution) {
+    private static Ended<CasResult> settled(WriteOutcome resolution) {
         return switch (resolution) {
-            case Resolution.Swap(CasResult.Swapped swapped) -> new Ended.Answered<>(swapped);
-            case Resolution.Swap(CasResult.Conflict conflict) -> new Ended.NoEffect<>();
-            case Resolution.NotDone notDone -> new Ended.NoEffect<>();
-            case Resolution.Written written -> throw notAskedFor(written);
-            case Resolution.WrittenInPart part -> throw notAskedFor(part);
-            case Resolution.Batch batch -> throw notAskedFor(batch);
+            case WriteOutcome.Swap(CasResult.Swapped swapped) -> new Ended.Answered<>(swapped);
+            case WriteOutcome.Swap(CasResult.Conflict conflict) -> new Ended.NoEffect<>();
+            case WriteOutcome.NotApplied notDone -> new Ended.NoEffect<>();
+            case WriteOutcome.Written written -> throw notAskedFor(written);
+            case WriteOutcome.PartiallyWritten part -> throw notAskedFor(part);
+            case WriteOutcome.Batch batch -> throw notAskedFor(batch);
         };
     }
 
-    private static IllegalStateException notAskedFor(Resolution resolution) {
+    private static IllegalStateException notAskedFor(WriteOutcome resolution) {
         return new IllegalStateException("a swap came to " + resolution);
     }
 

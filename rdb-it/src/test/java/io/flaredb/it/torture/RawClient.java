@@ -2,7 +2,7 @@ package io.flaredb.it.torture;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.RawKv;
-import io.flaredb.client.Resolution;
+import io.flaredb.client.WriteOutcome;
 import io.flaredb.it.history.RawRegister.Input;
 import io.flaredb.it.history.RawRegister.Output;
 import io.flaredb.it.history.Recorder;
@@ -126,17 +126,17 @@ final class RawClient {
     }
 
     /** Batches are of one region, so part of one is never written. */
-    private static Ended<Output.Done> settled(Resolution resolution) {
+    private static Ended<Output.Done> settled(WriteOutcome resolution) {
         return switch (resolution) {
-            case Resolution.Written written -> new Ended.Answered<>(new Output.Done());
-            case Resolution.NotDone notDone -> new Ended.NoEffect<>();
-            case Resolution.WrittenInPart part -> throw notAskedFor(part);
-            case Resolution.Swap swap -> throw notAskedFor(swap);
-            case Resolution.Batch batch -> throw notAskedFor(batch);
+            case WriteOutcome.Written written -> new Ended.Answered<>(new Output.Done());
+            case WriteOutcome.NotApplied notDone -> new Ended.NoEffect<>();
+            case WriteOutcome.PartiallyWritten part -> throw notAskedFor(part);
+            case WriteOutcome.Swap swap -> throw notAskedFor(swap);
+            case WriteOutcome.Batch batch -> throw notAskedFor(batch);
         };
     }
 
-    private static IllegalStateException notAskedFor(Resolution resolution) {
+    private static IllegalStateException notAskedFor(WriteOutcome resolution) {
         return new IllegalStateException("a raw write came to " + resolution);
     }
 }

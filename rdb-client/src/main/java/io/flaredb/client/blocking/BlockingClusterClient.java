@@ -1,0 +1,64 @@
+package io.flaredb.client.blocking;
+
+import io.flaredb.client.AsyncCluster;
+import io.flaredb.client.Cluster;
+import io.flaredb.client.ConsistencyReport;
+import io.flaredb.client.RegionInfo;
+import io.flaredb.client.StoreInfo;
+import java.util.List;
+
+/** Questions about the cluster, and changes of it, that wait. */
+public final class BlockingClusterClient implements Cluster {
+    private final AsyncCluster direct;
+    private final AsyncCluster async;
+
+    public BlockingClusterClient(AsyncCluster direct, AsyncCluster async) {
+        this.direct = direct;
+        this.async = async;
+    }
+
+    @Override
+    public long clusterId() {
+        return FutureWaiter.read(direct.clusterId());
+    }
+
+    @Override
+    public List<StoreInfo> stores() {
+        return FutureWaiter.read(direct.stores());
+    }
+
+    @Override
+    public void removeStore(long storeId) {
+        FutureWaiter.change(direct.removeStore(storeId));
+    }
+
+    @Override
+    public List<RegionInfo> regions() {
+        return FutureWaiter.read(direct.regions());
+    }
+
+    @Override
+    public void transferLeader(long regionId, long storeId) {
+        FutureWaiter.change(direct.transferLeader(regionId, storeId));
+    }
+
+    @Override
+    public void addPeer(long regionId, long storeId) {
+        FutureWaiter.change(direct.addPeer(regionId, storeId));
+    }
+
+    @Override
+    public void removePeer(long regionId, long storeId) {
+        FutureWaiter.change(direct.removePeer(regionId, storeId));
+    }
+
+    @Override
+    public ConsistencyReport checkRegion(long regionId) {
+        return FutureWaiter.read(direct.checkRegion(regionId));
+    }
+
+    @Override
+    public AsyncCluster async() {
+        return async;
+    }
+}

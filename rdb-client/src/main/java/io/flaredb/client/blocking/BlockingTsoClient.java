@@ -1,0 +1,31 @@
+package io.flaredb.client.blocking;
+
+import io.flaredb.client.AsyncTso;
+import io.flaredb.client.TimestampRange;
+import io.flaredb.client.Tso;
+
+/** Requests for timestamps that wait. */
+public final class BlockingTsoClient implements Tso {
+    private final AsyncTso direct;
+    private final AsyncTso async;
+
+    public BlockingTsoClient(AsyncTso direct, AsyncTso async) {
+        this.direct = direct;
+        this.async = async;
+    }
+
+    @Override
+    public long next() {
+        return FutureWaiter.read(direct.next());
+    }
+
+    @Override
+    public TimestampRange next(int count) {
+        return FutureWaiter.read(direct.next(count));
+    }
+
+    @Override
+    public AsyncTso async() {
+        return async;
+    }
+}

@@ -1,0 +1,52 @@
+package io.flaredb.client.blocking;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.ForkJoinTask;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+
+class FutureWaiterTest {
+    private static final Duration SOON = Duration.ofSeconds(30);
+
+    /** One thread, and no other in its place while that waits. */
+    private static ForkJoinPool smallPool() {
+        return new ForkJoinPool(
+                1,
+                ForkJoinPool.defaultForkJoinWorkerThreadFactory,
+                null,
+                false,
+                1,
+                1,
+                1,
+                null,
+                1,
+                TimeUnit.MINUTES);
+    }
+
+    @Test
+    void waitsOnAThreadOfAPoolThatHasNoMore() {
+        CompletableFuture<String> running = new CompletableFuture<>();
+        ForkJoinPool pool = smallPool();
+        try {
+            ForkJoinTask<?> plain = pool.submit(() -> running.get());
+            assertThatThrownBy(plain::join)
+                    .as("what it is about")
+                    .isInstanceOf(RejectedExecutionException.class);
+
+            ForkJoinTask<String> waiting = pool.submit(() -> FutureWaiter.read(running));
+            await().atMost(SOON).until(() -> running.getNumberOfDependents() > 1);
+            running.complete("answer");
+
+            assertThat(waiting.join()).isEqualTo("answer");
+        } finally {
+            pool.shutdownNow();
+        }
+    }
+}

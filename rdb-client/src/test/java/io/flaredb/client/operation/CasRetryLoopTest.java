@@ -1,0 +1,178 @@
+package io.flaredb.client.operation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.CasResult;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.VersionedValue;
+import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.spi.Backend;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
+import org.junit.jupiter.api.Test;
+
+class CasRetryLoopTest {
+    private static final Bytes KEY = Bytes.utf8("k");
+    private static final Bytes VALUE = Bytes.utf8("v");
+
+    private static CasRetryLoop patient(
+            Backend backend,
+            Timer timer,
+            Executor functionThread,
+            Function<Optional<Bytes>, Bytes> change) {
+        return new CasRetryLoop(
+                backend,
+                timer,
+                functionThread,
+                KEY,
+                change,
+                Deadline.after(Duration.ofSeconds(30)));
+    }
+
+    @Test
+    void givesUpWhereOthersAreAlwaysFaster() {
+        try (Timer timer = new Timer("test-timer")) {
+            CompletableFuture<VersionedValue> update =
+                    new CasRetryLoop(
+                                    new AlwaysInConflict(),
+                                    timer,
+                                    Runnable::run,
+                                    KEY,
+                                    value -> VALUE,
+                                    Deadline.after(Duration.ofMillis(100)))
+                            .run(null);
+
+            assertThatThrownBy(update::join)
+                    .cause()
+                    .isInstanceOf(UnavailableException.class)
+                    .hasMessageMatching(
+                            "key \"k\" was changed by others before each of \\d+ attempts to"
+                                    + " update it \\(gave up after 100 ms\\)");
+        }
+    }
+
+    @Test
+    void runsNoFunctionAgainThatMayHaveWrittenSomethingItself() {
+        AtomicInteger runs = new AtomicInteger();
+        try (Timer timer = new Timer("test-timer")) {
+            CompletableFuture<VersionedValue> update =
+                    patient(
+                                    new ChangedWhilePausing(),
+                                    timer,
+                                    Runnable::run,
+                                    value -> {
+                                        runs.incrementAndGet();
+                                        throw new OutcomeUnknownException("its own write");
+                                    })
+                            .run(new VersionedValue(1, VALUE));
+
+            assertThatThrownBy(update::join).cause().isInstanceOf(UnavailableException.class);
+            assertThat(runs).hasValue(1);
+        }
+    }
+
+    @Test
+    void swapsOnWhatIsThereAfterThePause() {
+        try (Timer timer = new Timer("test-timer")) {
+            CompletableFuture<VersionedValue> update =
+                    patient(new ChangedWhilePausing(), timer, Runnable::run, value -> VALUE)
+                            .run(null);
+
+            assertThat(update.join()).isEqualTo(new VersionedValue(4, VALUE));
+        }
+    }
+
+    @Test
+    void readsAgainWhereTheFunctionRunsNotOnTheTimer() {
+        ChangedWhilePausing backend = new ChangedWhilePausing();
+        try (Timer timer = new Timer("test-timer")) {
+            patient(backend, timer, task -> new Thread(task, "function").start(), value -> VALUE)
+                    .run(null)
+                    .join();
+
+            assertThat(backend.readers)
+                    .containsExactly(Thread.currentThread().getName(), "function");
+        }
+    }
+
+    @Test
+    void endsWhenNobodyRunsTheFunctionAnyMore() {
+        AtomicInteger tasks = new AtomicInteger();
+        try (Timer timer = new Timer("test-timer")) {
+            CompletableFuture<VersionedValue> update =
+                    patient(
+                                    new ChangedWhilePausing(),
+                                    timer,
+                                    task -> {
+                                        if (tasks.getAndIncrement() > 0) {
+                                            throw new RejectedExecutionException("gone");
+                                        }
+                                        task.run();
+                                    },
+                                    value -> VALUE)
+                            .run(null);
+
+            assertThatThrownBy(update::join).cause().isInstanceOf(RejectedExecutionException.class);
+        }
+    }
+
+    /** A key that someone else changes just before the first swap, and right after its conflict. */
+    private static final class ChangedWhilePausing extends NoBackend {
+        private long version = 1;
+        private boolean raced;
+        private final List<String> readers = new CopyOnWriteArrayList<>();
+
+        @Override
+        public CompletableFuture<Optional<VersionedValue>> casGet(Bytes key, Deadline deadline) {
+            readers.add(Thread.currentThread().getName());
+            return CompletableFuture.completedFuture(
+                    Optional.of(new VersionedValue(version, VALUE)));
+        }
+
+        @Override
+        public CompletableFuture<CasResult> compareAndSwap(
+                Bytes key, long expectedVersion, Bytes value, Deadline deadline) {
+            if (!raced) {
+                version++;
+                raced = true;
+            }
+            if (expectedVersion == version) {
+                version++;
+                return CompletableFuture.completedFuture(new CasResult.Swapped(version));
+            }
+            CasResult conflict = new CasResult.Conflict(version, Optional.of(VALUE));
+            version++;
+            return CompletableFuture.completedFuture(conflict);
+        }
+    }
+
+    /** A key that someone else changes just before each swap. */
+    private static final class AlwaysInConflict extends NoBackend {
+        private long version = 1;
+
+        @Override
+        public CompletableFuture<Optional<VersionedValue>> casGet(Bytes key, Deadline deadline) {
+            return CompletableFuture.completedFuture(
+                    Optional.of(new VersionedValue(version, VALUE)));
+        }
+
+        @Override
+        public CompletableFuture<CasResult> compareAndSwap(
+                Bytes key, long expectedVersion, Bytes value, Deadline deadline) {
+            version++;
+            return CompletableFuture.completedFuture(
+                    new CasResult.Conflict(version, Optional.of(VALUE)));
+        }
+    }
+}

@@ -1,0 +1,144 @@
+package io.flaredb.client.operation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.CasResult;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.VersionedValue;
+import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.retry.Deadline;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+class PerKeyUpdateQueueTest {
+    private static final Bytes KEY = Bytes.utf8("k");
+    private static final Duration SOON = Duration.ofSeconds(30);
+    private static final Duration LONG = Duration.ofMinutes(10);
+
+    private final Timer timer = new Timer("test-timer");
+    private final SlowBackend backend = new SlowBackend();
+
+    @AfterEach
+    void close() {
+        timer.close();
+    }
+
+    private CompletableFuture<VersionedValue> append(PerKeyUpdateQueue updates, String text) {
+        return updates.run(
+                backend,
+                Runnable::run,
+                KEY,
+                value -> Bytes.utf8(value.map(Bytes::utf8).orElse("") + text),
+                Deadline.after(LONG));
+    }
+
+    @Test
+    void followEachOtherAndReadOnlyOnce() {
+        PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer, LONG);
+        var first = append(updates, "a");
+        var second = append(updates, "b");
+        var third = append(updates, "c");
+
+        assertThat(backend.swaps).hasSize(1);
+        backend.swaps.get(0).succeed();
+        backend.swaps.get(1).succeed();
+        backend.swaps.get(2).succeed();
+
+        assertThat(first).isCompletedWithValue(new VersionedValue(1, Bytes.utf8("a")));
+        assertThat(second).isCompletedWithValue(new VersionedValue(2, Bytes.utf8("ab")));
+        assertThat(third).isCompletedWithValue(new VersionedValue(3, Bytes.utf8("abc")));
+        assertThat(backend.reads).hasValue(1);
+    }
+
+    @Test
+    void readAnewAfterOneThatHasFailed() {
+        PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer, LONG);
+        var first = append(updates, "a");
+        var second = append(updates, "b");
+        backend.swaps.get(0).answer.completeExceptionally(new RequestRejectedException("full"));
+        await().until(() -> backend.swaps.size() == 2);
+        backend.swaps.get(1).succeed();
+
+        assertThat(first).isCompletedExceptionally();
+        assertThat(second).succeedsWithin(SOON).isEqualTo(new VersionedValue(1, Bytes.utf8("b")));
+        assertThat(backend.reads).hasValue(2);
+    }
+
+    @Test
+    void doNotWaitForOneThatTakesLong() {
+        PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer, Duration.ofMillis(1));
+        var first = append(updates, "a");
+        var second = append(updates, "b");
+        await().until(() -> backend.swaps.size() == 2);
+        backend.swaps.get(1).succeed();
+
+        assertThat(second).succeedsWithin(SOON).isEqualTo(new VersionedValue(1, Bytes.utf8("b")));
+        assertThat(first).isNotDone();
+    }
+
+    @Test
+    void failOnlyForWhatWasRead() {
+        PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer, LONG);
+        var first = append(updates, "a");
+        var ifAbsent =
+                updates.run(
+                        backend,
+                        Runnable::run,
+                        KEY,
+                        value -> {
+                            assertThat(value).isEmpty(); // deleted before the first was answered
+                            return Bytes.utf8("b");
+                        },
+                        Deadline.after(LONG));
+        backend.swaps.get(0).succeed();
+        backend.swaps.get(1).succeed();
+
+        assertThat(first).isCompleted();
+        assertThat(ifAbsent).isCompletedWithValue(new VersionedValue(1, Bytes.utf8("b")));
+    }
+
+    @Test
+    void haveNoTurnsOnceTheyHaveEnded() {
+        PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer, LONG);
+        for (int i = 0; i < 2; i++) {
+            var alone = append(updates, "a");
+            backend.swaps.get(i).succeed();
+            assertThat(alone).isCompleted();
+        }
+        assertThat(backend.reads).hasValue(2); // the key may have changed since
+    }
+
+    /** A key whose swaps end when the test says so. */
+    private static final class SlowBackend extends NoBackend {
+        private final AtomicInteger reads = new AtomicInteger();
+        private final List<Swap> swaps = new CopyOnWriteArrayList<>();
+
+        private record Swap(long expectedVersion, CompletableFuture<CasResult> answer) {
+            void succeed() {
+                answer.complete(new CasResult.Swapped(expectedVersion + 1));
+            }
+        }
+
+        @Override
+        public CompletableFuture<Optional<VersionedValue>> casGet(Bytes key, Deadline deadline) {
+            reads.incrementAndGet();
+            return CompletableFuture.completedFuture(Optional.empty());
+        }
+
+        @Override
+        public CompletableFuture<CasResult> compareAndSwap(
+                Bytes key, long expectedVersion, Bytes value, Deadline deadline) {
+            Swap swap = new Swap(expectedVersion, new CompletableFuture<>());
+            swaps.add(swap);
+            return swap.answer();
+        }
+    }
+}

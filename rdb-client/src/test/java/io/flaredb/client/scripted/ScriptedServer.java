@@ -1,0 +1,108 @@
+package io.flaredb.client.scripted;
+
+import io.grpc.Attributes;
+import io.grpc.BindableService;
+import io.grpc.Server;
+import io.grpc.ServerTransportFilter;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.ServerSocket;
+import java.util.List;
+import java.util.Random;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** A real gRPC server on a loopback port that can go away and come back. */
+public final class ScriptedServer implements AutoCloseable {
+    // Below Linux's ephemeral ports, which anybody may be given meanwhile.
+    private static final int FIRST_PORT = 10_240;
+    private static final int PORTS = 20_000;
+    private static final AtomicInteger NEXT_PORT = new AtomicInteger(new Random().nextInt(PORTS));
+
+    /** How many were made since the first start. */
+    public final AtomicInteger connections = new AtomicInteger();
+
+    private final List<BindableService> services;
+    private final int port;
+    private Server server;
+
+    private ScriptedServer(List<BindableService> services, int port) {
+        this.services = services;
+        this.port = port;
+        this.server = listen();
+    }
+
+    public static ScriptedServer start(BindableService... services) {
+        return new ScriptedServer(List.of(services), freePort());
+    }
+
+    /**
+     * A port nobody listens on, and none that another server here has had: the client of one that
+     * is away would be answered by the server of a test that runs beside it.
+     */
+    private static int freePort() {
+        IOException last = null;
+        for (int i = 0; i < PORTS; i++) {
+            int port = FIRST_PORT + NEXT_PORT.getAndIncrement() % PORTS;
+            try (ServerSocket socket = new ServerSocket()) {
+                socket.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), port));
+                return port;
+            } catch (IOException taken) {
+                last = taken;
+            }
+        }
+        throw new IllegalStateException("no port is free", last);
+    }
+
+    private Server listen() {
+        try {
+            NettyServerBuilder builder =
+                    NettyServerBuilder.forAddress(
+                                    new InetSocketAddress(InetAddress.getLoopbackAddress(), port))
+                            .maxInboundMessageSize(32 * 1024 * 1024)
+                            .addTransportFilter(new CountConnections());
+            services.forEach(builder::addService);
+            return builder.build().start();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private final class CountConnections extends ServerTransportFilter {
+        @Override
+        public Attributes transportReady(Attributes attributes) {
+            connections.incrementAndGet();
+            return attributes;
+        }
+    }
+
+    public int port() {
+        return port;
+    }
+
+    public String address() {
+        return "127.0.0.1:" + port;
+    }
+
+    /** Breaks all connections and stops listening. */
+    public void goAway() {
+        server.shutdownNow();
+        try {
+            server.awaitTermination(10, TimeUnit.SECONDS);
+        } catch (InterruptedException e) {
+            throw new AssertionError(e);
+        }
+    }
+
+    public void comeBack() {
+        server = listen();
+    }
+
+    @Override
+    public void close() {
+        goAway();
+    }
+}
