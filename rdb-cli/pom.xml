@@ -8,14 +8,14 @@
   </parent>
 
   <artifactId>rdb-cli</artifactId>
-  <description>The command flaredb.</description>
+  <description>The flaredb command-line tool.</description>
 
   <properties>
     <flaredb.module.name>io.flaredb.cli</flaredb.module.name>
-    <!-- RocksDB's native library for the machine that builds, see the profiles. None: the machine
-         is not one of them, and RocksDB unpacks itself at each start. -->
+    <!-- The RocksDB native library for the build machine, set by the profiles below. On other
+         platforms it stays "none", and RocksDB extracts the library at every start. -->
     <rocksdb.native.file>none</rocksdb.native.file>
-    <!-- Whether to do without the cache for quick starts, and the seconds it takes to make it. -->
+    <!-- Skips the ahead-of-time cache, which speeds up startup but adds seconds to the build. -->
     <flaredb.aot.skip>false</flaredb.aot.skip>
     <!-- Picocli sets these fields. -->
     <errorprone.flags>-XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Spec,picocli.CommandLine.Mixin,picocli.CommandLine.Parameters,picocli.CommandLine.Option</errorprone.flags>
@@ -60,7 +60,20 @@
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
-      <artifactId>slf4j-jdk14</artifactId>
+      <artifactId>slf4j-api</artifactId>
+    </dependency>
+    <!-- The logging backend is "provided" to keep it out of target/lib/*, which client programs
+         use as their class path. Unconfigured, Logback would write debug output to their stdout.
+         The build copies it to target/lib/logging, which only the manifest refers to. -->
+    <dependency>
+      <groupId>ch.qos.logback</groupId>
+      <artifactId>logback-classic</artifactId>
+      <scope>provided</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>jul-to-slf4j</artifactId>
+      <scope>provided</scope>
     </dependency>
   </dependencies>
 
@@ -71,7 +84,7 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
         <executions>
-          <!-- Before the jar: where bin/flaredb finds the jar, all of this is there too. -->
+          <!-- Runs before the jar is built: bin/flaredb assumes that these files exist if the jar does. -->
           <execution>
             <id>libraries</id>
             <phase>prepare-package</phase>
@@ -81,6 +94,18 @@
             <configuration>
               <includeScope>runtime</includeScope>
               <outputDirectory>${project.build.directory}/lib</outputDirectory>
+            </configuration>
+          </execution>
+          <execution>
+            <id>logging-backend</id>
+            <phase>prepare-package</phase>
+            <goals>
+              <goal>copy-dependencies</goal>
+            </goals>
+            <configuration>
+              <includeArtifactIds>logback-classic,logback-core,jul-to-slf4j</includeArtifactIds>
+              <stripVersion>true</stripVersion>
+              <outputDirectory>${project.build.directory}/lib/logging</outputDirectory>
             </configuration>
           </execution>
           <execution>
@@ -109,6 +134,7 @@
               <addDefaultImplementationEntries>true</addDefaultImplementationEntries>
             </manifest>
             <manifestEntries>
+              <Class-Path>lib/logging/logback-classic.jar lib/logging/logback-core.jar lib/logging/jul-to-slf4j.jar</Class-Path>
               <Enable-Native-Access>ALL-UNNAMED</Enable-Native-Access>
             </manifestEntries>
           </archive>
@@ -118,7 +144,7 @@
         <groupId>org.codehaus.mojo</groupId>
         <artifactId>exec-maven-plugin</artifactId>
         <executions>
-          <!-- Behind the jar, which is what the cache is of. -->
+          <!-- Runs after the jar is built, because the cache is only valid for that jar. -->
           <execution>
             <id>aot-cache</id>
             <phase>package</phase>
@@ -128,10 +154,10 @@
             <configuration>
               <executable>${project.basedir}/../bin/flaredb</executable>
               <arguments>
-                <argument>train</argument>
+                <argument>aot-train</argument>
               </arguments>
-              <!-- Without profiles: servers that start from those of a few commands stay slower for good.
-                   Relative, since flags may have no blanks and the checkout's path may. -->
+              <!-- Method profiles are not recorded: profiles from short commands slow servers permanently.
+                   The cache path is relative, because the flags cannot contain spaces. -->
               <workingDirectory>${project.build.directory}</workingDirectory>
               <environmentVariables>
                 <FLAREDB_IN_BUILD>yes</FLAREDB_IN_BUILD>
@@ -139,7 +165,7 @@
                 <FLAREDB_JAVA_OPTS>-XX:AOTCacheOutput=flaredb.aot -XX:+UnlockDiagnosticVMOptions -XX:-AOTRecordTraining</FLAREDB_JAVA_OPTS>
               </environmentVariables>
               <outputFile>${project.build.directory}/training.log</outputFile>
-              <!-- It cannot be done everywhere, on a full disk say, and nobody needs it. -->
+              <!-- The cache is optional, so a failed training run does not fail the build. -->
               <successCodes>
                 <successCode>0</successCode>
                 <successCode>1</successCode>

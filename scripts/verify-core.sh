@@ -183,7 +183,7 @@ client cas put counter "too late" --expect 2
 grep -q "is at version 3, expected 2" "$work/client.err" ||
     fail "the current version is not reported: $(cat "$work/client.err")"
 client -o json cas put counter "too late" --expect 2
-[ "$output" = '{"swapped":false,"current_version":3,"current_value":"value 3"}' ] ||
+[ "$output" = '{"swapped":false,"current_version":"3","current_value":"value 3"}' ] ||
     fail "unexpected JSON output: '$output'"
 expect $'3\nvalue 3' cas get counter
 passed "expected version 2, the conflict reports version 3"

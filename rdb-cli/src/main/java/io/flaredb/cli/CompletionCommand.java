@@ -1,17 +1,18 @@
 package io.flaredb.cli;
 
+import io.flaredb.cli.output.CliEnvironment;
 import picocli.AutoComplete;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Spec;
 
-/** {@code flaredb completion}. */
+/** Implements {@code flaredb completion}, which prints a shell completion script. */
 @Command(
         name = "completion",
-        description = "Print a script that completes commands and options in bash and zsh.",
+        description = "Print a completion script for bash and zsh.",
         footer = {
-            "%nFor this shell:    eval \"$(flaredb completion)\"",
-            "For every shell:   flaredb completion > ~/.flaredb-completion",
+            "%nCurrent shell:     eval \"$(flaredb completion)\"",
+            "Permanently:       flaredb completion > ~/.flaredb-completion",
             "                   echo 'source ~/.flaredb-completion' >> ~/.bashrc",
             "                   (or ~/.zshrc)"
         })
@@ -21,8 +22,8 @@ final class CompletionCommand implements Runnable {
     @Override
     public void run() {
         CommandSpec root = spec.root();
-        Terminal terminal = FlaredbCommand.of(spec).terminal();
-        terminal.out().print(AutoComplete.bash(root.name(), root.commandLine()));
-        terminal.out().flush();
+        CliEnvironment environment = CliEnvironment.of(spec);
+        environment.out().print(AutoComplete.bash(root.name(), root.commandLine()));
+        environment.out().flush();
     }
 }

@@ -1,12 +1,13 @@
 package io.flaredb.cli;
 
+import io.flaredb.cli.command.CommandGroup;
+import io.flaredb.cli.output.CliEnvironment;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.IVersionProvider;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ScopeType;
 
-/** {@code flaredb} itself: the root of all commands, which are its {@link Subcommands}. */
+/** The root {@code flaredb} command. {@link Subcommands} lists its subcommands. */
 @Command(
         name = "flaredb",
         description = "A distributed key-value store with compare-and-swap.",
@@ -14,31 +15,31 @@ import picocli.CommandLine.ScopeType;
         synopsisSubcommandLabel = "COMMAND",
         exitCodeListHeading = "%nExit codes:%n",
         exitCodeList = {
-            "0:done",
-            "1:failed for another reason",
-            "2:wrong usage, nothing was done",
-            "3:conflict: the key is at another version, nothing has changed",
-            "4:there is no such key",
-            "5:unavailable or timed out, nothing has changed",
-            "6:a write was sent and its outcome is not known",
-            "130:ended by Ctrl-C: a write under way may have happened, or may still happen",
-            "141:nobody reads the answer any more, in a pipe to head for example",
-            "143:ended by SIGTERM: as 130"
+            "0:success",
+            "1:failure not covered by another code",
+            "2:invalid usage; nothing was changed",
+            "3:version conflict; nothing was changed",
+            "4:key not found",
+            "5:cluster unavailable or request timed out; nothing was changed",
+            "6:outcome unknown; the write may or may not have been applied",
+            "130:interrupted by Ctrl-C; a write in flight may still be applied",
+            "141:stdout was closed, for example by head",
+            "143:terminated by SIGTERM; a write in flight may still be applied"
         },
         footerHeading = "%nExamples:%n",
         footer = {
-            "  flaredb dev                            start a FlareDB on this machine",
-            "  flaredb raw put greeting hello         write",
-            "  flaredb raw get greeting               read",
-            "  flaredb cas put counter 1 --expect 0   write if nobody else did",
-            "  flaredb -o json status                 for programs",
-            "  eval \"$(flaredb completion)\"           completion for bash and zsh",
+            "  flaredb dev                            start a local cluster",
+            "  flaredb raw put greeting hello         write a key",
+            "  flaredb raw get greeting               read a key",
+            "  flaredb cas put counter 1 --expect 0   create a key if it does not exist",
+            "  flaredb -o json status                 show the cluster as JSON",
+            "  eval \"$(flaredb completion)\"           enable completion in bash or zsh",
             "",
-            "Options may stand before or behind a command that has them. -- ends options: a",
-            "key or a value behind it may start with a dash."
+            "Client options may appear before or after the subcommand. Put -- before a key",
+            "or value that starts with a dash."
         })
-final class FlaredbCommand extends CommandGroup {
-    private final Terminal terminal;
+final class FlaredbCommand extends CommandGroup implements CliEnvironment.Provider {
+    private final CliEnvironment environment;
 
     @Option(
             names = {"-h", "--help"},
@@ -46,7 +47,7 @@ final class FlaredbCommand extends CommandGroup {
             scope = ScopeType.INHERIT,
             order = 200,
             description = "Show this help.")
-    @SuppressWarnings("UnusedVariable") // picocli reads it
+    @SuppressWarnings("UnusedVariable") // read by picocli
     private boolean help;
 
     @Option(
@@ -54,23 +55,19 @@ final class FlaredbCommand extends CommandGroup {
             versionHelp = true,
             order = 201,
             description = "Show the version.")
-    @SuppressWarnings("UnusedVariable") // picocli reads it
+    @SuppressWarnings("UnusedVariable") // read by picocli
     private boolean version;
 
-    FlaredbCommand(Terminal terminal) {
-        this.terminal = terminal;
+    FlaredbCommand(CliEnvironment environment) {
+        this.environment = environment;
     }
 
-    /** The root that {@code command} stands under. */
-    static FlaredbCommand of(CommandSpec command) {
-        return (FlaredbCommand) command.root().userObject();
+    @Override
+    public CliEnvironment environment() {
+        return environment;
     }
 
-    Terminal terminal() {
-        return terminal;
-    }
-
-    /** As the jar's manifest has it. */
+    /** Reads the version from the jar's manifest. */
     static final class Version implements IVersionProvider {
         @Override
         public String[] getVersion() {

@@ -1,5 +1,6 @@
 package io.flaredb.cli;
 
+import io.flaredb.cli.output.CliEnvironment;
 import java.util.List;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -8,15 +9,18 @@ import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
 import picocli.CommandLine.Spec;
 
-/** {@code flaredb help}. Picocli's own cannot reach commands of commands. */
-@Command(name = "help", description = "Show the help of a command.")
+/**
+ * Implements {@code flaredb help}. picocli's built-in help command does not support nested
+ * subcommands.
+ */
+@Command(name = "help", description = "Show the help for a command.")
 final class HelpCommand implements Runnable {
     @Spec private CommandSpec spec;
 
     @Parameters(
             arity = "0..*",
             paramLabel = "COMMAND",
-            description = "For example: raw put. Default: flaredb itself.")
+            description = "The command, for example: raw put. Default: flaredb.")
     private List<String> path = List.of();
 
     @Override
@@ -29,6 +33,6 @@ final class HelpCommand implements Runnable {
             }
             command = next;
         }
-        command.usage(FlaredbCommand.of(spec).terminal().out());
+        command.usage(CliEnvironment.of(spec).out());
     }
 }

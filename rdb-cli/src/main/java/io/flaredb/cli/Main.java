@@ -1,5 +1,10 @@
 package io.flaredb.cli;
 
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.logging.LogLevel;
+import io.flaredb.cli.logging.Logging;
+import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.ExitCode;
 import java.io.PrintWriter;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -9,43 +14,47 @@ import picocli.CommandLine;
 import picocli.CommandLine.Model.ArgSpec;
 import picocli.CommandLine.ParseResult;
 
-/** Where the command {@code flaredb} starts. */
+/** The entry point of the {@code flaredb} command. */
 public final class Main {
     private static final Pattern OUTPUT = Pattern.compile("(?:-o=?|--output=)(.+)");
 
     private Main() {}
 
-    /** Runs one command and ends this JVM with its exit code, see {@link ExitCode}. */
+    /** Runs one command and exits the JVM with its {@link ExitCode}. */
     public static void main(String[] args) {
-        // Before the first logger is made.
-        System.setProperty("java.util.logging.manager", LastingLogManager.class.getName());
-        System.exit(run(Terminal.ofProcess(), args));
+
+        System.exit(run(CliEnvironment.ofProcess(), args));
     }
 
-    /** Runs one command. */
-    static int run(Terminal terminal, String... args) {
-        Failures failures = new Failures(terminal.err(), asksForJson(args));
+    /** Runs one command in the given environment and returns its exit code. */
+    public static int run(CliEnvironment environment, String... args) {
+        ErrorReporter errors = new ErrorReporter(environment.err(), requestsJson(args));
         try {
-            // Libraries would report what the command's one line reports already.
-            Logging.start(LogLevel.ofEnvironment(terminal.env(), LogLevel.OFF), terminal.err());
-            CommandLine line = commandLine(terminal, failures, args);
+            // Off by default: a log would only duplicate the command's own error message.
+            Logging.configure(
+                    LogLevel.ofEnvironment(environment.variables(), LogLevel.OFF),
+                    environment.err());
+            CommandLine line = commandLine(environment, errors, args);
             int exitCode = line.execute(args);
-            if (exitCode == ExitCode.DONE.number()) {
-                terminal.out().finish(); // of help, say, nobody else asks whether it was written
-                if (isHelpInsteadOfWork(line.getParseResult())) {
-                    return failures.helpInsteadOfWork();
+            if (exitCode == ExitCode.OK.number()) {
+                environment.out().finish(); // picocli does not check its own writes
+                if (isAmbiguousHelpRequest(line.getParseResult())) {
+                    return errors.ambiguousHelpRequest();
                 }
             }
             return exitCode;
-        } catch (RuntimeException | Error e) { // picocli catches only what commands throw
-            return failures.execution(e);
+        } catch (RuntimeException | Error e) { // picocli handles only exceptions from commands
+            return errors.execution(e);
         } finally {
-            terminal.out().flush();
+            environment.out().flush();
         }
     }
 
-    /** A script whose value happens to be "-h" must not take it for written. */
-    private static boolean isHelpInsteadOfWork(ParseResult parsed) {
+    /**
+     * Detects a help option next to real arguments. A script that passes "-h" as a value must not
+     * see exit code 0.
+     */
+    private static boolean isAmbiguousHelpRequest(ParseResult parsed) {
         ParseResult last = parsed;
         while (last.hasSubcommand()) {
             last = last.subcommand();
@@ -55,23 +64,23 @@ public final class Main {
                         || last.matchedOptions().stream().anyMatch(ArgSpec::required));
     }
 
-    private static CommandLine commandLine(Terminal terminal, Failures failures, String... args) {
-        return Subcommands.below(new FlaredbCommand(terminal), args)
-                .setOut(new PrintWriter(terminal.out(), true, StandardCharsets.UTF_8))
-                .setErr(new PrintWriter(terminal.err(), true, StandardCharsets.UTF_8))
+    private static CommandLine commandLine(
+            CliEnvironment environment, ErrorReporter errors, String... args) {
+        return Subcommands.attachTo(new FlaredbCommand(environment), args)
+                .setOut(new PrintWriter(environment.out(), true, StandardCharsets.UTF_8))
+                .setErr(new PrintWriter(environment.err(), true, StandardCharsets.UTF_8))
                 .setExpandAtFiles(false) // a key may start with @
                 .registerConverter(Path.class, new Converters.FilePath())
                 .setPosixClusteredShortOptionsAllowed(false)
-                .setParameterExceptionHandler((failure, given) -> failures.usage(failure))
-                .setExecutionExceptionHandler(
-                        (failure, line, parsed) -> failures.execution(failure));
+                .setParameterExceptionHandler((failure, given) -> errors.usage(failure))
+                .setExecutionExceptionHandler((failure, line, parsed) -> errors.execution(failure));
     }
 
     /**
-     * Whether errors are to be JSON: what is said last counts, which is nearest to the command.
-     * Looks at the words alone, since the command line may be what is wrong.
+     * Returns whether to report errors as JSON. The last output option wins. Scans the raw
+     * arguments, because parsing them may be what fails.
      */
-    private static boolean asksForJson(String[] args) {
+    private static boolean requestsJson(String[] args) {
         boolean json = false;
         for (int i = 0; i < args.length && !args[i].equals("--"); i++) {
             Matcher output = OUTPUT.matcher(args[i]);

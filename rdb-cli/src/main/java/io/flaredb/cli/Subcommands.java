@@ -1,5 +1,15 @@
 package io.flaredb.cli;
 
+import io.flaredb.cli.admin.RegionCommand;
+import io.flaredb.cli.admin.StatusCommand;
+import io.flaredb.cli.admin.StoreCommand;
+import io.flaredb.cli.bench.BenchCommand;
+import io.flaredb.cli.daemon.PdCommand;
+import io.flaredb.cli.daemon.ServerCommand;
+import io.flaredb.cli.dev.DevCommand;
+import io.flaredb.cli.kv.CasCommand;
+import io.flaredb.cli.kv.RawCommand;
+import io.flaredb.cli.kv.TsoCommand;
 import java.util.List;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -7,12 +17,13 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 
 /**
- * The commands that stand right behind {@code flaredb}. picocli reads each that it is given by
- * reflection, with all below it, which for all of them is a good part of a start: so it is given
- * only the one that is asked for, where that is plain.
+ * The top-level subcommands of {@code flaredb}.
+ *
+ * <p>picocli inspects every registered command by reflection, which is a large part of the startup
+ * time. Only the requested command is therefore registered, if the arguments identify one.
  */
 final class Subcommands {
-    /** In the order of the help. */
+    /** In the order in which the help lists them. */
     private static final List<Class<?>> ALL =
             List.of(
                     DevCommand.class,
@@ -26,37 +37,40 @@ final class Subcommands {
                     RegionCommand.class,
                     BenchCommand.class,
                     CompletionCommand.class,
-                    TrainCommand.class,
+                    AotTrainCommand.class,
                     HelpCommand.class);
 
-    private static final List<Class<?>> ABOUT_OTHERS =
+    private static final List<Class<?>> NEED_ALL_COMMANDS =
             List.of(CompletionCommand.class, HelpCommand.class);
 
     private Subcommands() {}
 
-    /** {@code flaredb} with the commands that these arguments may need; without any, all. */
-    static CommandLine below(FlaredbCommand root, String... args) {
+    /**
+     * Builds a parser with the subcommands that the arguments need, or with all of them if that is
+     * unclear.
+     */
+    static CommandLine attachTo(FlaredbCommand root, String... args) {
         CommandLine line = new CommandLine(root);
         String word = firstWord(line.getCommandSpec(), args);
-        List<Class<?>> asked =
+        List<Class<?>> requested =
                 ALL.stream()
                         .filter(command -> command.getAnnotation(Command.class).name().equals(word))
-                        .filter(command -> !ABOUT_OTHERS.contains(command))
+                        .filter(command -> !NEED_ALL_COMMANDS.contains(command))
                         .toList();
-        (asked.isEmpty() ? ALL : asked).forEach(line::addSubcommand);
+        (requested.isEmpty() ? ALL : requested).forEach(line::addSubcommand);
         return line;
     }
 
-    /** The first that is neither an option with a value nor that value; empty: there is none. */
+    /** Returns the first argument that is not a global option or its value, or an empty string. */
     private static String firstWord(CommandSpec root, String... args) {
-        int at = 0;
-        while (at < args.length) {
-            String[] nameAndValue = args[at].split("=", 2);
+        int index = 0;
+        while (index < args.length) {
+            String[] nameAndValue = args[index].split("=", 2);
             OptionSpec option = root.optionsMap().get(nameAndValue[0]);
             if (option == null || option.arity().min() == 0) {
-                return args[at];
+                return args[index];
             }
-            at += nameAndValue.length == 2 ? 1 : 2;
+            index += nameAndValue.length == 2 ? 1 : 2;
         }
         return "";
     }

@@ -1,8 +1,9 @@
 /**
- * The command {@code flaredb}: starts the processes and does every client operation.
+ * The entry point of the {@code flaredb} command: argument parsing, dispatch and error reporting.
  *
- * <p>A command runs on the main thread. What it says to its caller is part of the contract: answers
- * and ready lines on stdout, one line on stderr for an error, and an {@link ExitCode}.
+ * <p>A command runs on the main thread. Its output is a contract with scripts: results and ready
+ * lines go to stdout, an error is one line on stderr, and the exit code is an {@link
+ * io.flaredb.cli.output.ExitCode}.
  */
 @NullMarked
 package io.flaredb.cli;

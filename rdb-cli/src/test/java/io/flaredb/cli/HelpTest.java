@@ -2,6 +2,9 @@ package io.flaredb.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.StdoutWriter;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -20,8 +23,9 @@ import picocli.CommandLine;
 class HelpTest {
     static Stream<String> commands() {
         List<String> commands = new ArrayList<>();
-        Terminal none = new Terminal(System.in, new AnswerStream(System.out), System.err, Map.of());
-        addAll("", Subcommands.below(new FlaredbCommand(none)), commands);
+        CliEnvironment none =
+                new CliEnvironment(System.in, new StdoutWriter(System.out), System.err, Map.of());
+        addAll("", Subcommands.attachTo(new FlaredbCommand(none)), commands);
         return commands.stream();
     }
 
@@ -33,7 +37,7 @@ class HelpTest {
     @ParameterizedTest
     @MethodSource("commands")
     void everyCommandHasHelpThatFitsATerminal(String command) {
-        Run run = Run.words((command + "--help"));
+        CliRun run = CliRun.words((command + "--help"));
         assertThat(run.exitCode()).isZero();
         assertThat(run.err()).isEmpty();
         assertThat(run.out()).startsWith("Usage: flaredb " + command.strip());
@@ -45,24 +49,23 @@ class HelpTest {
                                         !line.isEmpty() && Character.isUpperCase(line.charAt(0))))
                 .as("a description")
                 .hasSizeGreaterThan(1);
-        assertThat(Run.words("help " + command).out()).isEqualTo(run.out());
+        assertThat(CliRun.words("help " + command).out()).isEqualTo(run.out());
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"cas put lock -h --expect 0", "cas delete -h --expect 3"})
-    void isNoSuccessWhereAKeyOrValueMayHaveBeenMeant(String command) {
-        Run run = Run.words(command);
+    void failsWhenTheHelpOptionMayBeAKeyOrValue(String command) {
+        CliRun run = CliRun.words(command);
         assertThat(run.exitCode()).isEqualTo(ExitCode.USAGE.number());
         assertThat(run.err())
                 .isEqualTo(
-                        "flaredb: this was a call for help, nothing was done: an argument that starts"
-                                + " with a dash goes behind --\n");
+                        "flaredb: help was requested, so the command was not run; put -- before a key or value that starts with a dash\n");
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", "raw ", "cas ", "store ", "region ", "bench "})
-    void aGroupTellsOfItsCommandsInWholeSentences(String group) {
-        String help = Run.words(group + "--help").out();
+    void groupHelpDescribesEachCommandInCompleteSentences(String group) {
+        String help = CliRun.words(group + "--help").out();
         String commands = help.split("\nCommands:\n", 2)[1].split("\n\n", 2)[0];
         assertThat(commands.strip().split("\n(?=  \\S)"))
                 .allMatch(each -> each.matches("(?s).*[.?]"));
@@ -70,7 +73,7 @@ class HelpTest {
 
     @Test
     void listsExitCodes() {
-        Run run = Run.flaredb("--help");
+        CliRun run = CliRun.flaredb("--help");
         for (ExitCode exitCode : ExitCode.values()) {
             assertThat(run.out()).containsPattern("(?m)^  " + exitCode.number() + " +\\S");
         }
@@ -78,51 +81,52 @@ class HelpTest {
     }
 
     @Test
-    void breaksNoPathOverTwoLines() {
-        assertThat(Run.flaredb("completion", "--help").out().lines())
+    void doesNotWrapPathsInCompletionHelp() {
+        assertThat(CliRun.flaredb("completion", "--help").out().lines())
                 .allMatch(line -> line.startsWith(" ") || !line.endsWith("zshrc)"));
     }
 
     @Test
-    void saysItsVersion() {
-        Run run = Run.flaredb("--version");
+    void printsTheVersion() {
+        CliRun run = CliRun.flaredb("--version");
         assertThat(run.exitCode()).isZero();
         assertThat(run.out()).startsWith("flaredb ").contains(", Java ").hasLineCount(1);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"--help", "raw --help", "help raw put", "--version", "completion"})
-    void failsIfItCannotBeWritten(String command) {
-        Run full = Run.writingTo(new Refusing("disk is full"), Map.of(), command.split(" "));
+    void failsWhenStdoutCannotBeWritten(String command) {
+        CliRun full =
+                CliRun.writingTo(
+                        new FailingOutputStream("disk is full"), Map.of(), command.split(" "));
         assertThat(full)
-                .isEqualTo(
-                        new Run(
-                                1,
-                                "",
-                                "flaredb: cannot write the answer to stdout: disk is full\n"));
-        Run gone = Run.writingTo(new Refusing("Broken pipe"), Map.of(), command.split(" "));
-        assertThat(gone).isEqualTo(new Run(141, "", ""));
+                .isEqualTo(new CliRun(1, "", "flaredb: cannot write to stdout: disk is full\n"));
+        CliRun gone =
+                CliRun.writingTo(
+                        new FailingOutputStream("Broken pipe"), Map.of(), command.split(" "));
+        assertThat(gone).isEqualTo(new CliRun(141, "", ""));
     }
 
     @Test
-    void completesCommandsAndOptionsInBash(@TempDir Path folder) throws Exception {
-        Run run = Run.flaredb("completion");
+    void completesCommandsAndOptionsInBash(@TempDir Path directory) throws Exception {
+        CliRun run = CliRun.flaredb("completion");
         assertThat(run.exitCode()).isZero();
-        Path script = Files.writeString(folder.resolve("completion"), run.out());
+        Path script = Files.writeString(directory.resolve("completion"), run.out());
         assertThat(complete(script, "flaredb", "")).contains("raw", "cas", "dev", "status");
         assertThat(complete(script, "flaredb", "cas", ""))
                 .contains("put", "get", "delete", "scan", "batch");
         assertThat(complete(script, "flaredb", "cas", "put", "--e")).contains("--expect");
         assertThat(complete(script, "flaredb", "status", "--output", "")).contains("text", "json");
         assertThat(complete(script, "flaredb", "region", ""))
-                .contains("list", "check", "transfer-leader", "add-peer", "remove-peer");
-        assertThat(complete(script, "flaredb", "server", "--reads", ""))
+                .contains(
+                        "list", "check-consistency", "transfer-leader", "add-peer", "remove-peer");
+        assertThat(complete(script, "flaredb", "server", "--read-mode", ""))
                 .contains("read-index", "lease");
         assertThat(complete(script, "flaredb", "server", "--"))
                 .doesNotContain("--stop-with-parent");
     }
 
-    /** What bash offers for the last word. */
+    /** Returns bash's completions for the last word. */
     private static List<String> complete(Path script, String... words)
             throws IOException, InterruptedException {
         String program =

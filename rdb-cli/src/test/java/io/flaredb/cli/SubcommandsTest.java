@@ -2,6 +2,8 @@ package io.flaredb.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.StdoutWriter;
 import java.util.Map;
 import java.util.Set;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -17,8 +19,8 @@ class SubcommandsTest {
                 "--pd=127.0.0.1:1 -o json raw get k",
                 "--encoding status raw get k"
             })
-    void onlyTheCommandThatIsAskedForIsRead(String words) {
-        assertThat(read(words)).containsExactly("raw");
+    void registersOnlyTheRequestedCommand(String words) {
+        assertThat(registered(words)).containsExactly("raw");
     }
 
     @ParameterizedTest
@@ -32,13 +34,14 @@ class SubcommandsTest {
                 "rwa get k",
                 "--what raw"
             })
-    void allAreReadWhereTheAnswerMayTellOfOthers(String words) {
-        assertThat(read(words)).contains("dev", "raw", "cas", "help");
+    void registersAllCommandsWhenTheOutputMayListThem(String words) {
+        assertThat(registered(words)).contains("dev", "raw", "cas", "help");
     }
 
-    private static Set<String> read(String words) {
-        Terminal none = new Terminal(System.in, new AnswerStream(System.out), System.err, Map.of());
-        return Subcommands.below(new FlaredbCommand(none), words.split(" "))
+    private static Set<String> registered(String words) {
+        CliEnvironment none =
+                new CliEnvironment(System.in, new StdoutWriter(System.out), System.err, Map.of());
+        return Subcommands.attachTo(new FlaredbCommand(none), words.split(" "))
                 .getSubcommands()
                 .keySet();
     }

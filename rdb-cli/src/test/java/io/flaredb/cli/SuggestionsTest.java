@@ -2,34 +2,35 @@ package io.flaredb.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
+/** Mistyped commands and options get a suggestion if a similar name exists. */
 class SuggestionsTest {
-    private static final List<String> COMMANDS = List.of("put", "get", "delete", "scan", "status");
+    @ParameterizedTest
+    @CsvSource({
+        "raw delte k, delete",
+        "statu, status",
+        "region transfer 1, transfer-leader",
+        "cas put k v --exepct 1, --expect"
+    })
+    void suggestsTheMostSimilarNameFirst(String arguments, String suggestion) {
+        assertThat(CliRun.words(arguments).err()).contains("; did you mean " + suggestion);
+    }
 
-    @Test
-    void countsTypingMistakes() {
-        assertThat(Suggestions.distance("put", "put")).isZero();
-        assertThat(Suggestions.distance("ptu", "put")).isEqualTo(1);
-        assertThat(Suggestions.distance("pt", "put")).isEqualTo(1);
-        assertThat(Suggestions.distance("putt", "put")).isEqualTo(1);
-        assertThat(Suggestions.distance("pat", "put")).isEqualTo(1);
-        assertThat(Suggestions.distance("", "put")).isEqualTo(3);
+    @ParameterizedTest
+    @ValueSource(strings = {"xyzzy", "raw x", "raw get k --zzz", "dev -o"})
+    void suggestsNothingWithoutASimilarName(String arguments) {
+        assertThat(CliRun.words(arguments).err())
+                .contains("unknown ")
+                .doesNotContain("did you mean");
     }
 
     @Test
-    void offersOnlyWhatIsNear() {
-        assertThat(Suggestions.nearest("delte", COMMANDS)).containsExactly("delete");
-        assertThat(Suggestions.nearest("pet", COMMANDS)).containsExactly("get", "put");
-        assertThat(Suggestions.nearest("frobnicate", COMMANDS)).isEmpty();
-        assertThat(Suggestions.nearest("--exepct", List.of("--expect", "--pd")))
-                .containsExactly("--expect");
-    }
-
-    @Test
-    void offersNothingForASingleLetter() {
-        assertThat(Suggestions.nearest("-o", List.of("-h", "--of"))).isEmpty();
-        assertThat(Suggestions.nearest("x", List.of("y"))).isEmpty();
+    void suggestsNoHiddenCommandOrOption() {
+        assertThat(CliRun.words("aot-trai").err()).doesNotContain("aot-train");
+        assertThat(CliRun.words("dev --stop-with").err()).doesNotContain("--stop-with-parent");
     }
 }

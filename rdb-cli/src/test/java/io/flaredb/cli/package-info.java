@@ -1,4 +1,4 @@
-/** Tests of the command, run in this process with its streams caught. */
+/** Tests that run {@code flaredb} in this process and capture its output. */
 @NullMarked
 package io.flaredb.cli;
 

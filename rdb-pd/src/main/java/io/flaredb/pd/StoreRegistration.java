@@ -177,7 +177,7 @@ record StoreRegistration(
             throw new PlacementDriverException.WrongCluster(
                     lost
                             + ". Start with an empty folder, and the store gets what other stores"
-                            + " have; or, if none has, with --accept-loss");
+                            + " have; or, if none has, with --unsafe-allow-data-loss");
         }
         LOG.warn("{}; it is accepted all the same", lost);
         return true;

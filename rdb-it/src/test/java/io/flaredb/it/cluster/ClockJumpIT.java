@@ -44,7 +44,7 @@ class ClockJumpIT {
         }
         NodeSpec pd = NodeSpec.local(directory.resolve("pd")).with(pdClock.environment());
         try (ReplicatedCluster cluster =
-                new ReplicatedCluster(directory, pd, servers, "--reads=lease")) {
+                new ReplicatedCluster(directory, pd, servers, "--read-mode=lease")) {
             FlareDb db = cluster.client(Duration.ofSeconds(10));
             long now = db.tso().next();
 

@@ -69,7 +69,7 @@ class DevNodesIT {
                         .contains(
                                 "flaredb: store-2 (pid "
                                         + processes.get(2).pid()
-                                        + ") was ended by signal 9");
+                                        + ") was terminated by signal 9");
             }
 
             ProcessResult finished = dev.terminate();

@@ -13,7 +13,7 @@ import java.util.function.BooleanSupplier;
 /** Triggers Raft log compaction by writing many log entries to a small number of keys. */
 final class LogCompactionTrigger {
     /** The server option that sets the number of log entries between snapshots. */
-    static final String OPTION = "--snapshot-after=200";
+    static final String OPTION = "--snapshot-count=200";
 
     /** Enough entries for two snapshots, because only the second snapshot compacts the log. */
     private static final int ENTRIES = 500;

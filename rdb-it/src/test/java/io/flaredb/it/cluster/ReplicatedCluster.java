@@ -85,7 +85,7 @@ public final class ReplicatedCluster implements AutoCloseable {
                 List.of(
                         "server",
                         "--initial-replicas=" + servers.size(),
-                        "--block-cache=32MiB",
+                        "--block-cache-size=32MiB",
                         "--pd",
                         pdAddress));
         this.arguments.addAll(List.of(options));

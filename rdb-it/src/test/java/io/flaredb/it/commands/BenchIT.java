@@ -135,7 +135,7 @@ class BenchIT {
                                 "--progress");
 
         assertThat(bench.exitCode()).as(bench.toString()).isZero();
-        assertThat(bench.stdout()).contains("LEAST").contains("MOST").contains("NOT SENT");
+        assertThat(bench.stdout()).contains("MIN/S").contains("MAX/S").contains("NOT SENT");
         assertThat(bench.stderr()).contains("put: preparing");
     }
 
@@ -144,7 +144,7 @@ class BenchIT {
         ProcessResult baselines =
                 cli().run(
                                 "bench",
-                                "ceilings",
+                                "baselines",
                                 "--in-flight=8",
                                 "--seconds=1",
                                 "--warm-up=100ms",
@@ -164,7 +164,7 @@ class BenchIT {
     @Test
     void deletesTemporaryFilesOnSigterm() throws Exception {
         try (FlareProcess baselines =
-                FlareProcess.flaredb("bench", "ceilings", "--in-flight=8", "--dir=" + directory)) {
+                FlareProcess.flaredb("bench", "baselines", "--in-flight=8", "--dir=" + directory)) {
             await().atMost(FlareProcess.DEADLINE).until(() -> containsAnyFile(directory));
             baselines.terminate();
         }
@@ -205,7 +205,7 @@ class BenchIT {
             assertThat(finished.stdout()).startsWith("WORKLOAD").contains("cas-contended");
             assertThat(finished.stderr())
                     .contains("cas-contended, 2 in flight: ", " failed, the first with");
-            assertThat(finished.errorLine()).startsWith("flaredb: of 2 loads, ");
+            assertThat(finished.errorLine()).matches("flaredb: [12] of 2 loads had failed .*");
         }
     }
 

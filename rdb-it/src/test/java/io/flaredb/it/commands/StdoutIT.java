@@ -32,7 +32,7 @@ class StdoutIT {
 
         assertThat(finished.exitCode()).isEqualTo(1);
         assertThat(finished.errorLine())
-                .isEqualTo("flaredb: cannot write the answer to stdout: No space left on device");
+                .isEqualTo("flaredb: cannot write to stdout: No space left on device");
     }
 
     /** Runs a shell script in which {@code "$@"} expands to {@code flaredb completion}. */

@@ -120,7 +120,7 @@ class CorruptionIT {
             assertThat(read(db)).as(flipped).isEqualTo(written);
         } catch (FlareDbException e) {
             ProcessResult exit = cluster.awaitServerExit();
-            assertThat(exit.stderr()).as(flipped).contains("flaredb: cannot go on: ");
+            assertThat(exit.stderr()).as(flipped).contains("flaredb: fatal error: ");
             return e.getMessage() + "; then the server exited";
         }
         cluster.killServer();

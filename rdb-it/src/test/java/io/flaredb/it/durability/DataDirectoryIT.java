@@ -134,7 +134,7 @@ class DataDirectoryIT {
                 "restored from an older copy",
                 cluster.serverData());
         try (FlareProcess accepting =
-                server(cluster.serverData(), cluster.pdAddress(), "--accept-loss")) {
+                server(cluster.serverData(), cluster.pdAddress(), "--unsafe-allow-data-loss")) {
             accepting.awaitReady();
             assertThat(cluster.cli().run("raw", "get", "later").exitCode()).isEqualTo(4);
         }

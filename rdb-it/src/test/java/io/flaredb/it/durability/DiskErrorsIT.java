@@ -90,7 +90,7 @@ class DiskErrorsIT {
 
         ProcessResult exit = cluster.awaitExit(leader);
         assertThat(exit.exitCode()).as(exit.toString()).isEqualTo(1);
-        assertThat(exit.stderr()).containsPattern("flaredb: cannot go on: .*Input/output error");
+        assertThat(exit.stderr()).containsPattern("flaredb: fatal error: .*Input/output error");
         load.awaitWrites(200);
         disk.heal();
         cluster.start(leader);

@@ -26,7 +26,7 @@ final class Recovery {
     private static final Duration PATIENCE_WITH_DAMAGE = Duration.ofMinutes(1);
 
     /** What a process says that ends itself rather than to go on after a fault. */
-    private static final String ENDING = "flaredb: cannot go on: ";
+    private static final String ENDING = "flaredb: fatal error: ";
 
     private static final Duration PATIENCE_WITH_CLIENT = Duration.ofMinutes(1);
 

@@ -47,18 +47,18 @@ final class TortureCluster implements AutoCloseable {
         pd = room.pd(servers);
         List<String> arguments = new ArrayList<>();
         arguments.addAll(
-                List.of("server", "--block-cache=1MiB", "--pd", pd.node().spec().address()));
-        arguments.add("--write-buffer=64KiB"); // so that there are many tables, soon compacted
+                List.of("server", "--block-cache-size=1MiB", "--pd", pd.node().spec().address()));
+        arguments.add("--write-buffer-size=64KiB"); // so that there are many tables, soon compacted
         arguments.add("--initial-replicas=" + replicas);
-        arguments.add("--reads=" + options.reads());
-        arguments.add("--snapshot-after=" + SNAPSHOT_AFTER);
-        arguments.add("--remember-writes=30s"); // so that clients that were idle are forgotten
+        arguments.add("--read-mode=" + options.reads());
+        arguments.add("--snapshot-count=" + SNAPSHOT_AFTER);
+        arguments.add("--session-ttl=30s"); // so that clients that were idle are forgotten
         if (regions > 1) {
             arguments.add("--initial-regions=" + String.join(",", KeyRing.splits(regions)));
         }
         for (int i = 0; i < servers; i++) {
             List<String> own = new ArrayList<>(arguments);
-            own.add("--record-cache=" + RECORD_CACHES.get(i % RECORD_CACHES.size()));
+            own.add("--row-cache-size=" + RECORD_CACHES.get(i % RECORD_CACHES.size()));
             this.servers.add(room.server(i, own));
         }
         operator = client(Duration.ofSeconds(5));

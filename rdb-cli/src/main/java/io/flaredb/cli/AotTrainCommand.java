@@ -1,0 +1,116 @@
+package io.flaredb.cli;
+
+import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.Diagnostics;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.StdoutWriter;
+import io.flaredb.pd.PlacementDriverOptions;
+import io.flaredb.pd.server.PlacementDriverServer;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.server.StoreServer;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.stream.Stream;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Spec;
+
+/**
+ * Implements {@code flaredb aot-train}, the training run for the JVM's ahead-of-time cache (JEP
+ * 483, 514).
+ *
+ * <p>The build invokes it. It starts a store and runs common commands in this process, so that the
+ * JVM caches the classes that they load and later commands start faster.
+ */
+@Command(
+        name = "aot-train",
+        hidden = true,
+        description = "Run common commands once to train the JVM's ahead-of-time cache.")
+final class AotTrainCommand implements Callable<Integer> {
+    private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
+
+    private static final List<List<String>> COMMANDS =
+            List.of(
+                    List.of("raw", "put", "greeting", "hello"),
+                    List.of("raw", "get", "greeting"),
+                    List.of("-o", "json", "raw", "scan"),
+                    List.of("cas", "put", "leader", "node-1", "--expect", "0"),
+                    List.of("cas", "get", "leader"),
+                    List.of(
+                            "cas", "batch", "--put", "leader", "1", "node-2", "--check", "lock",
+                            "0"),
+                    List.of("-o", "json", "cas", "get", "leader"),
+                    List.of("tso"),
+                    List.of("status"),
+                    List.of("region", "list"));
+
+    @Spec private CommandSpec spec;
+
+    @Override
+    public Integer call() throws IOException {
+        Path directory = Files.createTempDirectory("flaredb-train");
+        try {
+            train(directory);
+        } finally {
+            delete(directory);
+        }
+        return ExitCode.OK.number();
+    }
+
+    private static void delete(Path directory) throws IOException {
+        try (Stream<Path> tree = Files.walk(directory)) {
+            for (Path path : tree.sorted(Comparator.reverseOrder()).toList()) {
+                Files.delete(path);
+            }
+        }
+    }
+
+    private void train(Path directory) {
+        try (PlacementDriverServer pd =
+                        PlacementDriverServer.start(
+                                ANY_PORT,
+                                directory.resolve("pd"),
+                                PlacementDriverOptions.defaults(),
+                                this::reportFailure);
+                StoreServer store =
+                        StoreServer.start(
+                                directory.resolve("store"),
+                                ANY_PORT,
+                                pd.address(),
+                                StoreOptions.defaults(),
+                                this::reportFailure)) {
+            COMMANDS.forEach(command -> run(pd.address(), command));
+        }
+    }
+
+    private void run(HostAndPort pd, List<String> command) {
+        List<String> words = new ArrayList<>(List.of("--pd=" + pd));
+        words.addAll(command);
+        CliEnvironment environment =
+                new CliEnvironment(
+                        InputStream.nullInputStream(),
+                        new StdoutWriter(OutputStream.nullOutputStream()),
+                        CliEnvironment.of(spec).err(),
+                        Map.of());
+        int code = Main.run(environment, words.toArray(String[]::new));
+        if (code != ExitCode.OK.number()) {
+            throw new CommandException(
+                    ExitCode.FAILED, String.join(" ", command) + ": exit code " + code);
+        }
+    }
+
+    /** Reports a fatal server error. The command that depends on the server then fails. */
+    private void reportFailure(Throwable reason) {
+        Diagnostics.print(CliEnvironment.of(spec).err(), "fatal error: " + reason.getMessage());
+    }
+}

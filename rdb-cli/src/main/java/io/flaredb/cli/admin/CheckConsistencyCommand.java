@@ -1,0 +1,201 @@
+package io.flaredb.cli.admin;
+
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.HelpTexts;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.Table;
+import io.flaredb.cli.output.Uint64;
+import io.flaredb.client.ConsistencyReport;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.RegionInfo;
+import io.flaredb.client.UnavailableException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HexFormat;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.LongFunction;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Parameters;
+
+/**
+ * Implements {@code flaredb region check-consistency}, which compares the checksums of a region's
+ * replicas.
+ */
+@Command(
+        name = "check-consistency",
+        description =
+                "Verify that the replicas of a region, or of all regions, hold the same data.",
+        footer =
+                "%nEach replica computes a checksum of its data at the same Raft log index, while reads and writes continue. This reads all data, so the default timeout is 10m per region.%n%nExit code 1: replicas differ.%nExit code 5: no difference was found, but a replica could not be checked.")
+final class CheckConsistencyCommand extends ClientCommand {
+    @Parameters(
+            arity = "0..1",
+            paramLabel = "REGION",
+            converter = Converters.Unsigned64.class,
+            description = HelpTexts.REGION + " Default: all regions.")
+    private @Nullable Long region;
+
+    @Override
+    protected Duration defaultTimeout() {
+        return Duration.ofMinutes(10);
+    }
+
+    @Override
+    protected ExitCode run(FlareDb db, Output output) {
+        List<ConsistencyReport> checks =
+                region != null
+                        ? List.of(db.cluster().checkRegion(region))
+                        : checkAll(db.cluster().regions(), db.cluster()::checkRegion);
+        if (output.isJson()) {
+            output.json(json(checks));
+        } else {
+            table(checks).lines().forEach(output::line);
+        }
+        CommandException failure = failure(checks);
+        if (failure != null) {
+            output.finish(); // print the results before the error
+            throw failure;
+        }
+        return ExitCode.OK;
+    }
+
+    /**
+     * Checks every region. An unavailable region is recorded and does not stop the other checks.
+     */
+    static List<ConsistencyReport> checkAll(
+            List<RegionInfo> regions, LongFunction<ConsistencyReport> check) {
+        List<ConsistencyReport> checks = new ArrayList<>();
+        for (RegionInfo each : regions) {
+            try {
+                checks.add(check.apply(each.id()));
+            } catch (UnavailableException e) {
+                checks.add(
+                        new ConsistencyReport(
+                                each.id(),
+                                0,
+                                each.peerStoreIds().stream()
+                                        .<ConsistencyReport.Replica>map(store ->
+                                                new ConsistencyReport.Missing(
+                                                        store, e.getMessage()))
+                                        .toList()));
+            }
+        }
+        return checks;
+    }
+
+    /** Returns the error to report, or null if all replicas were checked and are equal. */
+    static @Nullable CommandException failure(List<ConsistencyReport> checks) {
+        Set<String> problems = new LinkedHashSet<>();
+        boolean differ = false;
+        for (ConsistencyReport check : checks) {
+            String name = "region " + Long.toUnsignedString(check.regionId());
+            if (differ(check)) {
+                differ = true;
+                problems.add(name + ": replicas differ");
+            }
+            for (ConsistencyReport.Replica replica : check.replicas()) {
+                if (replica instanceof ConsistencyReport.Missing(long storeId, String reason)) {
+                    String which =
+                            check.index() == 0
+                                    ? ": no replica was checked: "
+                                    : ": the replica on store "
+                                            + Long.toUnsignedString(storeId)
+                                            + " was not checked: ";
+                    problems.add(name + which + reason);
+                }
+            }
+        }
+        return problems.isEmpty()
+                ? null
+                : new CommandException(
+                        differ ? ExitCode.FAILED : ExitCode.UNAVAILABLE,
+                        String.join("; ", problems));
+    }
+
+    /** Returns whether the replicas that were checked hold different data. */
+    static boolean differ(ConsistencyReport check) {
+        return check.replicas().stream()
+                        .filter(ConsistencyReport.Computed.class::isInstance)
+                        .map(ConsistencyReport.Computed.class::cast)
+                        .map(each ->
+                                new ConsistencyReport.Computed(
+                                        0, each.checksum(), each.rawRecords(), each.casRecords()))
+                        .distinct()
+                        .count()
+                > 1;
+    }
+
+    static Table table(List<ConsistencyReport> checks) {
+        Table table = new Table("REGION", "INDEX", "STORE", "CHECKSUM", "RAW", "CAS", "RESULT");
+        for (ConsistencyReport check : checks) {
+            String compared = differ(check) ? "differs" : "same";
+            for (ConsistencyReport.Replica replica : check.replicas()) {
+                List<String> row = new ArrayList<>();
+                row.add(Long.toUnsignedString(check.regionId()));
+                row.add(Long.toUnsignedString(check.index()));
+                row.add(Long.toUnsignedString(replica.storeId()));
+                switch (replica) {
+                    case ConsistencyReport.Computed computed -> {
+                        row.add(HexFormat.of().toHexDigits(computed.checksum()));
+                        row.add(Long.toUnsignedString(computed.rawRecords()));
+                        row.add(Long.toUnsignedString(computed.casRecords()));
+                        row.add(compared);
+                    }
+                    case ConsistencyReport.Missing missing ->
+                            row.addAll(List.of("-", "-", "-", "none"));
+                }
+                table.add(row);
+            }
+        }
+        return table;
+    }
+
+    record ReportJson(@Nullable Boolean consistent, List<CheckedRegionJson> regions) {}
+
+    record CheckedRegionJson(
+            Uint64 id, @Nullable Boolean consistent, long index, List<Record> replicas) {}
+
+    record ChecksumJson(Uint64 store, String checksum, long rawRecords, long casRecords) {}
+
+    record MissingReplicaJson(Uint64 store, String missing) {}
+
+    static ReportJson json(List<ConsistencyReport> checks) {
+        return new ReportJson(
+                consistent(checks), checks.stream().map(CheckConsistencyCommand::json).toList());
+    }
+
+    private static CheckedRegionJson json(ConsistencyReport check) {
+        return new CheckedRegionJson(
+                new Uint64(check.regionId()),
+                consistent(List.of(check)),
+                check.index(),
+                check.replicas().stream().map(CheckConsistencyCommand::json).toList());
+    }
+
+    /** Returns null if no difference was found but some replicas were not checked. */
+    private static @Nullable Boolean consistent(List<ConsistencyReport> checks) {
+        return checks.stream().allMatch(ConsistencyReport::isConsistent)
+                ? Boolean.TRUE
+                : checks.stream().anyMatch(CheckConsistencyCommand::differ) ? Boolean.FALSE : null;
+    }
+
+    private static Record json(ConsistencyReport.Replica replica) {
+        Uint64 store = new Uint64(replica.storeId());
+        return switch (replica) {
+            case ConsistencyReport.Computed computed ->
+                    new ChecksumJson(
+                            store,
+                            HexFormat.of().toHexDigits(computed.checksum()),
+                            computed.rawRecords(),
+                            computed.casRecords());
+            case ConsistencyReport.Missing missing ->
+                    new MissingReplicaJson(store, missing.reason());
+        };
+    }
+}

@@ -1,0 +1,109 @@
+package io.flaredb.cli.admin;
+
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.HelpTexts;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.client.FlareDb;
+import java.time.Duration;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/**
+ * The {@code flaredb region} commands that transfer leadership and change a region's membership.
+ */
+final class RegionChangeCommands {
+    private RegionChangeCommands() {}
+
+    /** Base class for commands that change one region. */
+    abstract static class RegionChange extends ClientCommand {
+        @Parameters(
+                paramLabel = "REGION",
+                converter = Converters.Unsigned64.class,
+                description = HelpTexts.REGION)
+        long region;
+    }
+
+    @Command(
+            name = "transfer-leader",
+            description = "Transfer a region's leadership to the replica on another store.",
+            footer = "%nReturns when that replica is the leader.")
+    static final class TransferLeader extends RegionChange {
+        @Option(
+                names = "--to",
+                required = true,
+                paramLabel = "STORE",
+                converter = Converters.Unsigned64.class,
+                description = "ID of the store that becomes the leader.")
+        private long store;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            db.cluster().transferLeader(region, store);
+            return output.acknowledge("transferred");
+        }
+    }
+
+    @Command(
+            name = "add-peer",
+            description = "Add a replica to a region.",
+            footer =
+                    "%nReturns when the new replica has caught up and is a voter. This includes copying the region's data, so the default timeout is 10m.")
+    static final class AddPeer extends RegionChange {
+        @Option(
+                names = "--store",
+                required = true,
+                paramLabel = "STORE",
+                converter = Converters.Unsigned64.class,
+                description = "ID of the store that receives the replica.")
+        private long store;
+
+        @Override
+        protected Duration defaultTimeout() {
+            return Duration.ofMinutes(10);
+        }
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            db.cluster().addPeer(region, store);
+            return output.acknowledge("added");
+        }
+    }
+
+    @Command(
+            name = "remove-peer",
+            description = "Remove a region's replica from a store and delete its data there.",
+            footer =
+                    "%nA leader transfers its leadership before it is removed. The change is rejected if the remaining reachable replicas would not form a quorum; remove unreachable replicas first. A new leader needs one election timeout to learn which replicas are reachable, so the default timeout is 2m.")
+    static final class RemovePeer extends RegionChange {
+        @Option(
+                names = "--store",
+                required = true,
+                paramLabel = "STORE",
+                converter = Converters.Unsigned64.class,
+                description = "ID of the store to remove the replica from.")
+        private long store;
+
+        @Override
+        protected Duration defaultTimeout() {
+            return Duration.ofMinutes(2);
+        }
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            if (db.cluster().stores().stream().noneMatch(known -> known.id() == store)) {
+                // Removal is idempotent, so a mistyped store ID would otherwise appear to succeed.
+                throw new CommandException(
+                        ExitCode.USAGE,
+                        "store "
+                                + Long.toUnsignedString(store)
+                                + " does not exist; see 'flaredb store list'");
+            }
+            db.cluster().removePeer(region, store);
+            return output.acknowledge("removed");
+        }
+    }
+}

@@ -1,0 +1,105 @@
+package io.flaredb.cli.admin;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.CommandGroup;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.Table;
+import io.flaredb.cli.output.Uint64;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.RegionInfo;
+import java.util.List;
+import java.util.OptionalLong;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+
+/** Groups the {@code flaredb region} commands and implements {@code region list}. */
+@Command(
+        name = "region",
+        description = "List regions, check their consistency and move their replicas.",
+        subcommands = {
+            RegionCommand.ListRegions.class,
+            CheckConsistencyCommand.class,
+            RegionChangeCommands.TransferLeader.class,
+            RegionChangeCommands.AddPeer.class,
+            RegionChangeCommands.RemovePeer.class
+        })
+public final class RegionCommand extends CommandGroup {
+    record RegionListJson(List<RegionJson> regions) {}
+
+    record RegionJson(
+            Uint64 id,
+            Bytes startKey,
+            Bytes endKey,
+            Uint64 confVersion,
+            Uint64 version,
+            List<Uint64> stores,
+            @Nullable Uint64 leaderStore,
+            long term,
+            long approximateSizeBytes,
+            long appliedIndex) {}
+
+    @Command(name = "list", description = "List all regions in key order.")
+    static final class ListRegions extends ClientCommand {
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            List<RegionInfo> regions = db.cluster().regions();
+            if (output.isJson()) {
+                output.json(new RegionListJson(json(regions)));
+            } else {
+                table(regions, output);
+            }
+            return ExitCode.OK;
+        }
+    }
+
+    static List<RegionJson> json(List<RegionInfo> regions) {
+        return regions.stream().map(RegionCommand::json).toList();
+    }
+
+    private static RegionJson json(RegionInfo region) {
+        OptionalLong leader = region.leaderStoreId();
+        return new RegionJson(
+                new Uint64(region.id()),
+                region.range().startInclusive(),
+                region.range().endExclusive(),
+                new Uint64(region.epoch().confVersion()),
+                new Uint64(region.epoch().version()),
+                region.peerStoreIds().stream().map(Uint64::new).toList(),
+                leader.isPresent() ? new Uint64(leader.getAsLong()) : null,
+                region.term(),
+                region.approximateSizeBytes(),
+                region.appliedIndex());
+    }
+
+    private static void table(List<RegionInfo> regions, Output output) {
+        Table table =
+                new Table("REGION", "FROM", "TO", "EPOCH", "STORES", "LEADER", "TERM", "SIZE");
+        for (RegionInfo region : regions) {
+            table.add(
+                    List.of(
+                            Long.toUnsignedString(region.id()),
+                            bound(region.range().startInclusive()),
+                            bound(region.range().endExclusive()),
+                            Long.toUnsignedString(region.epoch().confVersion())
+                                    + '.'
+                                    + Long.toUnsignedString(region.epoch().version()),
+                            region.peerStoreIds().stream()
+                                    .map(Long::toUnsignedString)
+                                    .collect(Collectors.joining(",")),
+                            region.leaderStoreId().isPresent()
+                                    ? Long.toUnsignedString(region.leaderStoreId().getAsLong())
+                                    : "-",
+                            Long.toUnsignedString(region.term()),
+                            Table.size(region.approximateSizeBytes())));
+        }
+        table.lines().forEach(output::line);
+    }
+
+    /** Ignores {@code --encoding}, because the table must be able to show any key. */
+    private static String bound(Bytes key) {
+        return key.isEmpty() ? "-" : key.toString();
+    }
+}

@@ -1,0 +1,128 @@
+package io.flaredb.cli.bench;
+
+import io.flaredb.bench.ProgressListener;
+import io.flaredb.bench.WarmUp;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.CliEnvironment;
+import java.io.Console;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Spec;
+
+/** The options shared by the benchmark commands: concurrency, duration, value size and progress. */
+final class BenchLoadOptions {
+    private static final Duration DEFAULT_WARM_UP_LIMIT = Duration.ofSeconds(60);
+
+    @Spec(Spec.Target.MIXEE)
+    private CommandSpec mixee;
+
+    @Option(
+            names = "--in-flight",
+            paramLabel = "N",
+            split = ",",
+            defaultValue = "1,64,256",
+            converter = BenchConverters.InFlight.class,
+            description =
+                    "Comma-separated concurrency levels: the maximum number of operations in flight. Default: 1,64,256.")
+    private List<Integer> inFlight = new ArrayList<>();
+
+    @Option(
+            names = "--seconds",
+            paramLabel = "N",
+            defaultValue = "10",
+            converter = BenchConverters.Seconds.class,
+            description = "Measurement time per load in seconds, from 1 to 86400. Default: 10.")
+    private int seconds;
+
+    @Option(
+            names = "--warm-up",
+            paramLabel = "DURATION",
+            defaultValue = "10s",
+            converter = Converters.Durations.class,
+            description =
+                    "Minimum warm-up per load. Warm-up continues until the throughput is steady. Default: 10s.")
+    private Duration warmUp;
+
+    @Option(
+            names = "--warm-up-limit",
+            paramLabel = "DURATION",
+            converter = Converters.Durations.class,
+            description = "Maximum warm-up per load. Default: 60s, or --warm-up if that is longer.")
+    private @Nullable Duration warmUpLimit;
+
+    @Option(
+            names = "--value-size",
+            paramLabel = "BYTES",
+            defaultValue = "128",
+            converter = BenchConverters.ValueSize.class,
+            description = "Size of each value in bytes, from 1 to 4194304. Default: 128.")
+    private int valueBytes;
+
+    @Option(
+            names = "--progress",
+            description =
+                    "Print progress to stderr every two seconds. Default: on if stdin and stdout are a terminal.")
+    private boolean progress;
+
+    List<Integer> inFlight() {
+        requireDistinct("--in-flight", inFlight);
+        return inFlight;
+    }
+
+    int maxInFlight() {
+        return Collections.max(inFlight());
+    }
+
+    /**
+     * Rejects duplicate values of an option, which would be reported as two runs of the same load.
+     */
+    void requireDistinct(String option, List<?> values) {
+        if (Set.copyOf(values).size() < values.size()) {
+            throw new ParameterException(
+                    mixee.commandLine(), option + " contains a duplicate: " + values);
+        }
+    }
+
+    int valueBytes() {
+        return valueBytes;
+    }
+
+    Duration duration() {
+        return Duration.ofSeconds(seconds);
+    }
+
+    WarmUp warmUp() {
+        if (warmUpLimit == null) {
+            boolean longer = warmUp.compareTo(DEFAULT_WARM_UP_LIMIT) > 0;
+            return new WarmUp(warmUp, longer ? warmUp : DEFAULT_WARM_UP_LIMIT);
+        }
+        if (warmUpLimit.compareTo(warmUp) < 0) {
+            throw new ParameterException(
+                    mixee.commandLine(),
+                    "--warm-up-limit is %d ms; it must be at least --warm-up (%d ms)"
+                            .formatted(warmUpLimit.toMillis(), warmUp.toMillis()));
+        }
+        return new WarmUp(warmUp, warmUpLimit);
+    }
+
+    /**
+     * Returns the progress listener that the options select.
+     *
+     * @param prefix identifies the target; see {@link BenchProgress#warnIfUnreliable}
+     */
+    @SuppressWarnings("SystemConsoleNull") // null for a daemon or in a pipe
+    ProgressListener progress(CliEnvironment environment, String prefix) {
+        Console console = System.console();
+        boolean interactive = console != null && console.isTerminal();
+        return progress || interactive
+                ? new BenchProgress(environment.err(), prefix)
+                : ProgressListener.NONE;
+    }
+}

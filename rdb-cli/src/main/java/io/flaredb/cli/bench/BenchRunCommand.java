@@ -1,0 +1,232 @@
+package io.flaredb.cli.bench;
+
+import io.flaredb.bench.DataSet;
+import io.flaredb.bench.FlareDbTarget;
+import io.flaredb.bench.LoadOptions;
+import io.flaredb.bench.LoadResult;
+import io.flaredb.bench.ProgressListener;
+import io.flaredb.bench.Target;
+import io.flaredb.bench.WarmUp;
+import io.flaredb.bench.Workload;
+import io.flaredb.bench.load.LoadRunner;
+import io.flaredb.bench.report.JsonReport;
+import io.flaredb.bench.report.Machine;
+import io.flaredb.bench.report.PlotReport;
+import io.flaredb.bench.report.Report;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.client.FlareDb;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Spec;
+
+/** Implements {@code flaredb bench run}, which generates load on a cluster. */
+@Command(
+        name = "run",
+        description =
+                "Run each workload against the cluster at each concurrency level. Writes keys with the prefixes \"bench-\" and \"contended-\". Exits with 1 if a load has failed operations or no successful ones.")
+final class BenchRunCommand extends ClientCommand {
+    private static final long SEED = 1;
+
+    @Spec private CommandSpec spec;
+
+    @Option(
+            names = "--workload",
+            paramLabel = "NAME",
+            split = ",",
+            defaultValue = "put,get,cas",
+            converter = BenchConverters.Workloads.class,
+            completionCandidates = BenchConverters.Workloads.class,
+            description =
+                    "Comma-separated workloads: put, get, get-stale, cas, cas-contended, scan, mixed or tso. Default: put,get,cas.")
+    private List<Workload> workloads = new ArrayList<>();
+
+    @Mixin private BenchLoadOptions load;
+
+    @Option(
+            names = "--clients",
+            paramLabel = "N",
+            defaultValue = "1",
+            converter = BenchConverters.Clients.class,
+            description =
+                    "Number of clients that share the operations in flight, from 1 to 64. Each has its own connections and threads. Default: 1.")
+    private int clients;
+
+    @Option(
+            names = "--rate",
+            paramLabel = "N",
+            converter = BenchConverters.Rate.class,
+            description =
+                    "Start this many operations per second (open loop), and measure latency from each scheduled start. Default: start an operation when another completes (closed loop).")
+    private @Nullable Integer rate;
+
+    @Option(
+            names = "--keys",
+            paramLabel = "N",
+            converter = BenchConverters.Keys.class,
+            description =
+                    "Number of keys, up to 100000000. Default: 100000, or fewer if their values would exceed 1 GiB.")
+    private @Nullable Integer keys;
+
+    @Option(
+            names = "--contended-keys",
+            paramLabel = "N",
+            defaultValue = "16",
+            converter = BenchConverters.ContendedKeys.class,
+            description = "Number of keys for cas-contended, up to 999999. Default: 16.")
+    private int contendedKeys;
+
+    @Option(
+            names = "--runs",
+            paramLabel = "N",
+            defaultValue = "1",
+            converter = BenchConverters.Runs.class,
+            description =
+                    "Number of rounds over all loads, from 1 to 100. The table shows the median. Default: 1.")
+    private int runs;
+
+    @Option(
+            names = "--json",
+            paramLabel = "FILE",
+            description = "Write all measurements to this file as JSON.")
+    private @Nullable Path json;
+
+    @Option(
+            names = "--plot",
+            paramLabel = "FILE",
+            description = "Plot throughput over time and latency percentiles to this PNG file.")
+    private @Nullable Path plot;
+
+    @Override
+    protected Executor executor() {
+        return Runnable::run; // a thread handoff would inflate the measured latency
+    }
+
+    @Override
+    protected ExitCode run(FlareDb db, Output output) {
+        WarmUp warmUp = load.warmUp();
+        load.requireDistinct("--workload", workloads.stream().map(BenchTable::name).toList());
+        BenchOutputFiles.check(spec, "--json", json);
+        BenchOutputFiles.check(spec, "--plot", plot);
+        if (plot != null) {
+            try {
+                PlotReport.requireFonts();
+            } catch (IOException e) {
+                throw new CommandException(ExitCode.FAILED, "--plot: " + e.getMessage());
+            }
+        }
+        if (json != null && plot != null && BenchOutputFiles.same(json, plot)) {
+            throw new ParameterException(
+                    spec.commandLine(), "--json and --plot are the same file: " + json);
+        }
+        int maxInFlight = load.maxInFlight();
+        int keyCount = keys == null ? DataSet.usualKeys(load.valueBytes(), maxInFlight) : keys;
+        if (maxInFlight > keyCount) {
+            throw new ParameterException(
+                    spec.commandLine(),
+                    "--in-flight is %d but --keys is %d; each operation in flight needs its own key"
+                            .formatted(maxInFlight, keyCount));
+        }
+        db.raw().get(Bytes.utf8("bench-0000000000")); // fail fast if the cluster is down
+        DataSet set = new DataSet(keyCount, contendedKeys, load.valueBytes(), SEED);
+        List<Target> targets = new ArrayList<>(List.of(new FlareDbTarget(db)));
+        try {
+            while (targets.size() < clients) {
+                targets.add(new FlareDbTarget(connect()));
+            }
+            measure(targets, set, warmUp, output);
+        } finally {
+            targets.forEach(Target::close);
+        }
+        return ExitCode.OK;
+    }
+
+    private void measure(List<Target> targets, DataSet set, WarmUp warmUp, Output output) {
+        String name = targets.getFirst().name();
+        Instant started = Instant.now();
+        List<LoadResult> results = new ArrayList<>();
+        try (var _ = InterruptOnShutdown.ofThisThread()) {
+            try {
+                runAll(new LoadRunner(targets, set), warmUp, results);
+            } finally {
+                // Report the completed loads even if a later one fails.
+                if (!results.isEmpty()) {
+                    report(
+                            new Report(started, name, clients, Machine.here(), set, results),
+                            output);
+                }
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new CommandException(ExitCode.FAILED, "interrupted");
+        }
+        BenchProgress.requireSuccess(results);
+    }
+
+    private void runAll(LoadRunner runner, WarmUp warmUp, List<LoadResult> results)
+            throws InterruptedException {
+        CliEnvironment environment = options.environment();
+        ProgressListener progress = load.progress(environment, "");
+        int perSecond = rate == null ? 0 : rate;
+        for (int i = 0; i < runs; i++) {
+            for (Workload workload : workloads) {
+                for (int inFlight : load.inFlight()) {
+                    LoadOptions each =
+                            new LoadOptions(workload, inFlight, perSecond, warmUp, load.duration());
+                    LoadResult result = runner.run(each, progress);
+                    BenchProgress.warnIfUnreliable(environment.err(), "", result);
+                    results.add(result);
+                }
+            }
+        }
+    }
+
+    /**
+     * Writes stdout first and attempts both files, so that one write error does not lose the other
+     * outputs.
+     */
+    private void report(Report report, Output output) {
+        if (output.isJson()) {
+            output.json(JsonReport.of(report));
+        } else {
+            BenchTable.of(report.summaries()).lines().forEach(output::line);
+        }
+        options.environment().out().flush();
+        List<String> errors = new ArrayList<>();
+        write(json, file -> JsonReport.write(report, file), errors);
+        write(plot, file -> PlotReport.write(report, file), errors);
+        if (!errors.isEmpty()) {
+            throw new CommandException(ExitCode.FAILED, String.join("; ", errors));
+        }
+        output.finish();
+    }
+
+    @FunctionalInterface
+    private interface Writer {
+        void write(Path file) throws IOException;
+    }
+
+    private static void write(@Nullable Path file, Writer writer, List<String> errors) {
+        if (file != null) {
+            try {
+                writer.write(file);
+            } catch (IOException e) {
+                errors.add("cannot write " + file + ": " + e);
+            }
+        }
+    }
+}

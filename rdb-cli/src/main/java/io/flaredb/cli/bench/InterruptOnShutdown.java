@@ -1,0 +1,47 @@
+package io.flaredb.cli.bench;
+
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Interrupts the creating thread when the JVM shuts down, and delays the shutdown for up to 20 s
+ * until this object is closed. A benchmark uses the time to report partial results and delete its
+ * temporary files.
+ */
+final class InterruptOnShutdown implements AutoCloseable {
+    private static final long WAIT_SECONDS = 10;
+
+    private final Thread owner = Thread.currentThread();
+    private final CountDownLatch closed = new CountDownLatch(1);
+    private final Thread shutdownHook = new Thread(this::interruptAndWait, "interrupt-on-shutdown");
+
+    private InterruptOnShutdown() {}
+
+    static InterruptOnShutdown ofThisThread() {
+        InterruptOnShutdown guard = new InterruptOnShutdown();
+        Runtime.getRuntime().addShutdownHook(guard.shutdownHook);
+        return guard;
+    }
+
+    private void interruptAndWait() {
+        try {
+            owner.interrupt();
+            if (!closed.await(WAIT_SECONDS, TimeUnit.SECONDS)) {
+                owner.interrupt(); // it may be waiting for operations in flight
+                boolean _ = closed.await(WAIT_SECONDS, TimeUnit.SECONDS);
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    @Override
+    public void close() {
+        closed.countDown();
+        try {
+            Runtime.getRuntime().removeShutdownHook(shutdownHook);
+        } catch (IllegalStateException e) {
+            // The JVM is already shutting down.
+        }
+    }
+}

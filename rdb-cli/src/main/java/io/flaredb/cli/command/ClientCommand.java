@@ -1,0 +1,74 @@
+package io.flaredb.cli.command;
+
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.client.FlareDb;
+import java.time.Duration;
+import java.util.concurrent.Callable;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ForkJoinPool;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+
+/** Base class for commands that send requests to a cluster and write the result to stdout. */
+@Command(
+        sortOptions = false,
+        sortSynopsis = false,
+        parameterListHeading = "%nArguments:%n",
+        optionListHeading = "%nOptions:%n")
+public abstract class ClientCommand implements Callable<Integer> {
+    @Mixin protected ClientOptions options;
+
+    @Mixin protected PdOption pd;
+
+    @Override
+    public final Integer call() {
+        Output output = options.output();
+        if (defaultTimeout().compareTo(ClientOptions.DEFAULT_TIMEOUT) > 0) {
+            requireCluster();
+        }
+        try (FlareDb db = connect()) {
+            ExitCode exitCode = run(db, output);
+            output.finish();
+            return exitCode.number();
+        }
+    }
+
+    /** Creates a client from the options. The caller must close it. */
+    protected final FlareDb connect() {
+        return ClientOptions.connect(pd.address(), options.timeout(defaultTimeout()), executor());
+    }
+
+    /**
+     * Fails within the standard timeout if the cluster is unreachable, even if the command's own
+     * timeout is long.
+     */
+    private void requireCluster() {
+        Duration standard = ClientOptions.DEFAULT_TIMEOUT;
+        Duration given = options.timeout(standard);
+        Duration limit = given.compareTo(standard) < 0 ? given : standard;
+        try (FlareDb db = ClientOptions.connect(pd.address(), limit, executor())) {
+            db.cluster().regions();
+        }
+    }
+
+    /** Returns the timeout to use when {@code --timeout} is not given. */
+    protected Duration defaultTimeout() {
+        return ClientOptions.DEFAULT_TIMEOUT;
+    }
+
+    /** Returns the executor that completes the client's futures. */
+    protected Executor executor() {
+        return ForkJoinPool.commonPool();
+    }
+
+    /**
+     * Executes the command.
+     *
+     * @throws CommandException if the command fails for a reason of its own
+     * @throws io.flaredb.client.FlareDbException if a request fails
+     * @throws picocli.CommandLine.ParameterException if an argument is invalid
+     */
+    protected abstract ExitCode run(FlareDb db, Output output);
+}

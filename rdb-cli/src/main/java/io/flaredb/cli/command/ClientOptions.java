@@ -1,0 +1,103 @@
+package io.flaredb.cli.command;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.Encoding;
+import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.OutputFormat;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.rpc.HostAndPort;
+import java.time.Duration;
+import java.util.concurrent.Executor;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Spec;
+
+/**
+ * The options shared by all client commands. They may appear before or after the subcommand; see
+ * {@link InheritedOptions}.
+ */
+public final class ClientOptions {
+    static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(5);
+
+    @Spec(Spec.Target.MIXEE)
+    private CommandSpec mixee;
+
+    @Option(
+            names = "--timeout",
+            paramLabel = "DURATION",
+            order = 101,
+            converter = Converters.Durations.class,
+            description =
+                    "Timeout for each request (a scan sends one per page), from 1ms to 1440m. Units: ms, s, m. Default: 5s, unless stated below.")
+    private @Nullable Duration timeout;
+
+    @Option(
+            names = {"-o", "--output"},
+            paramLabel = "FORMAT",
+            order = 102,
+            converter = Converters.OutputFormats.class,
+            completionCandidates = Converters.OutputFormats.class,
+            description =
+                    "Output format: text (one value or entry per line) or json (one object). Default: text.")
+    private @Nullable OutputFormat output;
+
+    @Option(
+            names = "--encoding",
+            paramLabel = "ENCODING",
+            order = 103,
+            converter = Converters.Encodings.class,
+            completionCandidates = Converters.Encodings.class,
+            description =
+                    "Encoding of keys and values in arguments and output: utf8, hex or base64. Default: utf8.")
+    private @Nullable Encoding encoding;
+
+    /** Creates a client that connects lazily: the first request reports an unreachable cluster. */
+    public static FlareDb connect(HostAndPort pd, Duration timeout, Executor executor) {
+        return FlareDb.connect(
+                pd.toString(),
+                FlareDbOptions.defaults().withTimeout(timeout).withExecutor(executor));
+    }
+
+    /** Returns the value of {@code --timeout}, or the default if it is not given. */
+    Duration timeout(Duration defaultValue) {
+        return inherited(options -> options.timeout, defaultValue);
+    }
+
+    /** Returns a writer for the command's result. */
+    public Output output() {
+        return new Output(
+                environment(), inherited(options -> options.output, OutputFormat.TEXT), encoding());
+    }
+
+    /**
+     * Decodes a key or value from the command line.
+     *
+     * @param label the argument's name in the help text
+     * @throws ParameterException if the text is not valid in the selected encoding
+     */
+    public Bytes decode(String label, String text) {
+        try {
+            return encoding().decode(text);
+        } catch (IllegalArgumentException e) {
+            throw new ParameterException(mixee.commandLine(), label + " " + e.getMessage(), e);
+        }
+    }
+
+    public CliEnvironment environment() {
+        return CliEnvironment.of(mixee);
+    }
+
+    private Encoding encoding() {
+        return inherited(options -> options.encoding, Encoding.UTF8);
+    }
+
+    private <T> T inherited(Function<ClientOptions, @Nullable T> option, T defaultValue) {
+        T value = InheritedOptions.find(mixee, ClientOptions.class, option);
+        return value == null ? defaultValue : value;
+    }
+}

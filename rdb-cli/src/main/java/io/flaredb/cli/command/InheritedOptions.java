@@ -1,0 +1,37 @@
+package io.flaredb.cli.command;
+
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Model.CommandSpec;
+
+/**
+ * Resolves options that may appear before or after a subcommand's name. The occurrence closest to
+ * the subcommand wins.
+ *
+ * <p>picocli's {@code ScopeType.INHERIT} does not fit: it would add the client options to {@code
+ * dev}, {@code pd} and {@code server}, and it rejects an option that is repeated level two levels.
+ */
+final class InheritedOptions {
+    private InheritedOptions() {}
+
+    /**
+     * Returns the option's value from the command or its closest ancestor that has one, or null.
+     *
+     * @param mixin the class that declares the option
+     * @param option returns the option's value, or null if it is not set
+     */
+    static <M, T> @Nullable T find(
+            CommandSpec command, Class<M> mixin, Function<M, @Nullable T> option) {
+        for (CommandSpec level = command; level != null; level = level.parent()) {
+            for (CommandSpec mixedIn : level.mixins().values()) {
+                if (mixin.isInstance(mixedIn.userObject())) {
+                    T value = option.apply(mixin.cast(mixedIn.userObject()));
+                    if (value != null) {
+                        return value;
+                    }
+                }
+            }
+        }
+        return null;
+    }
+}

@@ -1,0 +1,45 @@
+package io.flaredb.cli.daemon;
+
+import io.flaredb.cli.output.ExitCode;
+import java.io.IOException;
+import java.io.InputStream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Stops a child process of {@code flaredb dev} when its parent exits. The child watches its stdin,
+ * which is closed even if the parent is killed with SIGKILL.
+ *
+ * <p>A terminal sends SIGINT and SIGHUP to the whole process group. The children ignore both, so
+ * that the parent can stop them in order.
+ */
+public final class ParentProcessMonitor {
+    public static final String OPTION = "--stop-with-parent";
+
+    private static final Logger LOG = LoggerFactory.getLogger(ParentProcessMonitor.class);
+
+    private ParentProcessMonitor() {}
+
+    public static void start(InputStream in) {
+        ignore("INT");
+        ignore("HUP");
+        Thread.ofPlatform().name("parent-monitor").daemon().start(() -> exitOnEndOfInput(in));
+    }
+
+    /** Uses {@code sun.misc.Signal}, because the JDK has no supported API for ignoring a signal. */
+    private static void ignore(String signal) {
+        sun.misc.Signal.handle(new sun.misc.Signal(signal), sun.misc.SignalHandler.SIG_IGN);
+    }
+
+    private static void exitOnEndOfInput(InputStream in) {
+        try {
+            while (in.read() >= 0) {
+                // The parent sends no data; only the end of the stream matters.
+            }
+        } catch (IOException e) {
+            LOG.debug("cannot read stdin; treating it as closed", e);
+        }
+        // Runs the shutdown hook, so the shutdown is graceful, as on SIGTERM.
+        System.exit(ExitCode.OK.number());
+    }
+}

@@ -1,0 +1,124 @@
+package io.flaredb.cli.daemon;
+
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.server.InitialRegions;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.server.StoreServer;
+import io.flaredb.storage.meta.StoreIdentity;
+import java.nio.file.Path;
+import java.time.Duration;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/** Implements {@code flaredb server}, which runs a store. */
+@Command(
+        name = "server",
+        description = "Run a store, which holds region replicas and serves clients.")
+public final class ServerCommand extends DaemonCommand {
+    private static final Logger LOG = LoggerFactory.getLogger(ServerCommand.class);
+
+    public static final String DEFAULT_ADDRESS = "127.0.0.1:20160";
+
+    @Option(
+            names = "--data-dir",
+            required = true,
+            paramLabel = "DIR",
+            description = "Data directory; created if it does not exist.")
+    private Path dataDir;
+
+    @Option(
+            names = "--addr",
+            paramLabel = "HOST:PORT",
+            defaultValue = DEFAULT_ADDRESS,
+            converter = Converters.AdvertisedAddress.class,
+            description =
+                    "Address to listen on. It is advertised to clients and other stores, so it cannot be 0.0.0.0. Port 0 selects a free port. Default: "
+                            + DEFAULT_ADDRESS
+                            + ".")
+    private HostAndPort address;
+
+    @Mixin private PdOption pd;
+    @Mixin private MemoryOptions memory;
+
+    @Option(
+            names = "--initial-replicas",
+            paramLabel = "N",
+            defaultValue = "1",
+            converter = InitialReplicas.class,
+            description =
+                    "Number of replicas per region in a new cluster, from 1 to 7. The cluster bootstraps once this many stores have registered. Use the same value on all stores. Default: 1.")
+    private int initialReplicas;
+
+    @Mixin private InitialRegionsOption initialRegions;
+    @Mixin private ReplicationOptions replication;
+
+    @Option(
+            names = "--join-timeout",
+            paramLabel = "DURATION",
+            defaultValue = "30s",
+            converter = Converters.Durations.class,
+            description = "How long to wait for PD at startup, from 1ms to 1440m. Default: 30s.")
+    private Duration joinTimeout;
+
+    @Option(
+            names = "--unsafe-allow-data-loss",
+            description =
+                    "Start even if the data directory has lost acknowledged writes, for example after a restore from a backup. Use it only if no other store has replicas of this store's regions; otherwise start with an empty data directory.")
+    private boolean allowDataLoss;
+
+    @Override
+    protected ExitCode serve(CliEnvironment environment) {
+        Daemon daemon = new Daemon();
+        return daemon.run(environment, () -> start(daemon));
+    }
+
+    private Daemon.Servers start(Daemon daemon) {
+        HostAndPort placementDriver = pd.address();
+        warnIfAdvertisingLoopback(placementDriver);
+        StoreOptions options =
+                replication.applyTo(
+                        StoreOptions.defaults()
+                                .withStorage(memory.storage())
+                                .withJoinTimeout(joinTimeout)
+                                .withAllowDataLoss(allowDataLoss)
+                                .withInitialRegions(
+                                        new InitialRegions(
+                                                initialReplicas, initialRegions.splitKeys())));
+        StoreServer server =
+                StoreServer.start(dataDir, address, placementDriver, options, daemon::fail);
+        StoreIdentity identity = server.node().identity();
+        return new Daemon.Servers(
+                "flaredb server ready: "
+                        + server.address()
+                        + " store "
+                        + Long.toUnsignedString(identity.storeId())
+                        + " cluster "
+                        + Long.toUnsignedString(identity.clusterId())
+                        + " pd "
+                        + placementDriver
+                        + " data "
+                        + dataDir,
+                server::close);
+    }
+
+    private void warnIfAdvertisingLoopback(HostAndPort placementDriver) {
+        if (address.isLoopback() && !placementDriver.isLoopback()) {
+            LOG.warn(
+                    "--addr {} is advertised to the cluster but is a loopback address; other machines cannot reach this store",
+                    address);
+        }
+    }
+
+    static final class InitialReplicas extends Converters.Count {
+        InitialReplicas() {
+            super(7);
+        }
+    }
+}

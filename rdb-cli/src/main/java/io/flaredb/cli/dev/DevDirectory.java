@@ -1,0 +1,113 @@
+package io.flaredb.cli.dev;
+
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.storage.DataDirectoryUnusableException;
+import io.flaredb.storage.datadir.DataDirectoryChecks;
+import java.nio.file.Files;
+import java.nio.file.Path;
+
+/**
+ * The data directory of {@code flaredb dev}.
+ *
+ * <p>It contains {@code pd}, and either {@code store} (single process) or {@code store-1}, {@code
+ * store-2} and so on (with {@code --nodes}). Starting with the other layout is rejected, because
+ * the existing data would not be found.
+ */
+record DevDirectory(Path path) {
+    Path pd() {
+        return path.resolve("pd");
+    }
+
+    Path onlyStore() {
+        return path.resolve("store");
+    }
+
+    /**
+     * @param number starts at 1
+     */
+    Path store(int number) {
+        return path.resolve("store-" + number);
+    }
+
+    /**
+     * Checks that the directory can be used without {@code --nodes}.
+     *
+     * @throws CommandException if it belongs to several stores, or to a standalone PD or store
+     * @throws DataDirectoryUnusableException if it contains unrelated files
+     */
+    void checkSingleProcessLayout() {
+        checkForForeignFiles();
+        int stores = stores();
+        if (stores > 0) {
+            int nodes = Math.max(2, stores); // a failed start may leave only store-1
+            throw unusable(
+                    "belongs to a cluster of " + nodes + " stores; start it with --nodes " + nodes);
+        }
+    }
+
+    /**
+     * Checks that the directory can be used with {@code --nodes}.
+     *
+     * @param nodes the number of stores to run, which may exceed the previous number
+     * @throws CommandException if it belongs to a single-process cluster, to more stores, or to a
+     *     standalone PD or store
+     * @throws DataDirectoryUnusableException if it contains unrelated files
+     */
+    void checkMultiProcessLayout(int nodes) {
+        checkForForeignFiles();
+        if (Files.exists(onlyStore())) {
+            throw unusable("belongs to a single-process cluster; start it without --nodes");
+        }
+        int stores = stores();
+        if (stores > nodes) {
+            throw unusable(
+                    "belongs to a cluster of "
+                            + stores
+                            + " stores; start it with --nodes "
+                            + stores);
+        }
+    }
+
+    /**
+     * Checks that the store's directory exists if PD has a registered store. A new, empty store
+     * would not own the regions, so no key would be reachable.
+     *
+     * @throws CommandException if the directory is missing
+     */
+    void checkStoreExists(boolean pdHasStore) {
+        if (pdHasStore && !DataDirectoryChecks.isOne(onlyStore())) {
+            throw unusable(
+                    "has no \"store\" subdirectory, but its PD has a registered store; restore the subdirectory");
+        }
+    }
+
+    private void checkForForeignFiles() {
+        if (DataDirectoryChecks.isOne(path)) {
+            throw unusable(
+                    "belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb server'");
+        }
+        boolean hasLayout = Files.exists(pd()) || Files.exists(onlyStore()) || stores() > 0;
+        if (!hasLayout && Files.isDirectory(path)) {
+            DataDirectoryChecks.refuseForeignFiles(path);
+        }
+    }
+
+    /**
+     * Returns the highest store number. Gaps are allowed: a store whose directory was lost starts
+     * empty.
+     */
+    private int stores() {
+        int number = DevCommand.MAX_NODES;
+        while (number > 0 && !Files.exists(store(number))) {
+            number--;
+        }
+        return number;
+    }
+
+    private CommandException unusable(String reason) {
+        return new CommandException(
+                ExitCode.FAILED,
+                "data directory " + path + " " + reason + ", or use another --data-dir");
+    }
+}

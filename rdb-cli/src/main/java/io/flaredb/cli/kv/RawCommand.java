@@ -1,0 +1,169 @@
+package io.flaredb.cli.kv;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.CommandGroup;
+import io.flaredb.cli.command.HelpTexts;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.KeyValue;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
+
+/** Implements the {@code flaredb raw} commands, which read and write unversioned keys. */
+@Command(
+        name = "raw",
+        description = "Read and write raw keys (unversioned; the last write wins).",
+        subcommands = {
+            RawCommand.Put.class,
+            RawCommand.Get.class,
+            RawCommand.Delete.class,
+            RawCommand.Scan.class,
+            RawCommand.BatchGet.class,
+            RawCommand.BatchPut.class
+        })
+public final class RawCommand extends CommandGroup {
+    record FoundJson(boolean found, Bytes key, Bytes value) {}
+
+    record EntryJson(Bytes key, Bytes value) {}
+
+    @Command(
+            name = "put",
+            description = "Write a key.",
+            footer = {
+                "%nExamples:",
+                "  flaredb raw put greeting hello",
+                "  flaredb raw put photo --value-file photo.jpg",
+                "  flaredb raw put -- -key -value"
+            })
+    static final class Put extends ClientCommand {
+        @Mixin private PutArguments put;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            Bytes key = put.key(options);
+            Bytes value = put.value(options);
+            WriteOutcomeResolver.raw(() -> db.raw().put(key, value));
+            return output.acknowledge("written");
+        }
+    }
+
+    @Command(
+            name = "get",
+            description = "Read a key.",
+            footer = "%nExit code 4: the key does not exist. Text output is then empty.")
+    static final class Get extends ClientCommand {
+        @Parameters(paramLabel = "KEY", description = HelpTexts.KEY)
+        private String key;
+
+        @Mixin private StaleOption stale;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            Bytes name = options.decode("KEY", key);
+            Optional<Bytes> value = stale.raw(db).get(name);
+            if (output.isJson()) {
+                output.json(
+                        value.isPresent()
+                                ? new FoundJson(true, name, value.get())
+                                : new NotFoundJson(name));
+            } else if (value.isPresent()) {
+                output.line(output.encoded(value.get()));
+            } else {
+                output.notFound(name);
+            }
+            return value.isPresent() ? ExitCode.OK : ExitCode.NOT_FOUND;
+        }
+    }
+
+    @Command(
+            name = "delete",
+            description = "Delete a key. Succeeds even if the key does not exist.")
+    static final class Delete extends ClientCommand {
+        @Parameters(paramLabel = "KEY", description = HelpTexts.KEY)
+        private String key;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            Bytes name = options.decode("KEY", key);
+            WriteOutcomeResolver.raw(() -> db.raw().delete(name));
+            return output.acknowledge("deleted");
+        }
+    }
+
+    @Command(
+            name = "scan",
+            description = "List keys and values in key order.",
+            footer =
+                    "%nText output has one entry per line: key, tab, value. Use -o json or --encoding hex if the data may contain tabs or line breaks.")
+    static final class Scan extends ClientCommand {
+        @Mixin private RangeOptions range;
+        @Mixin private StaleOption stale;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            return entries(stale.raw(db).iterate(range.range(options), range.limit()), output);
+        }
+    }
+
+    @Command(
+            name = "batch-get",
+            description = "Read several keys. Keys that do not exist are omitted.")
+    static final class BatchGet extends ClientCommand {
+        @Parameters(arity = "1..*", paramLabel = "KEY", description = "The keys to read.")
+        private List<String> keys;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            List<Bytes> names = keys.stream().map(key -> options.decode("KEY", key)).toList();
+            List<KeyValue> found = new ArrayList<>();
+            db.raw().batchGet(names).forEach((key, value) -> found.add(new KeyValue(key, value)));
+            return entries(found, output);
+        }
+    }
+
+    @Command(name = "batch-put", description = "Write several keys, atomically within each region.")
+    static final class BatchPut extends ClientCommand {
+        @Spec private CommandSpec spec;
+
+        @Parameters(
+                arity = "1..*",
+                paramLabel = "KEY VALUE",
+                description =
+                        "Alternating keys and values. If a key is repeated, its last value is written.")
+        private List<String> pairs;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            if (pairs.size() % 2 != 0) {
+                throw new ParameterException(spec.commandLine(), "the last KEY has no VALUE");
+            }
+            Map<Bytes, Bytes> entries = new LinkedHashMap<>();
+            for (int i = 0; i < pairs.size(); i += 2) {
+                entries.put(
+                        options.decode("KEY", pairs.get(i)),
+                        options.decode("VALUE", pairs.get(i + 1)));
+            }
+            WriteOutcomeResolver.raw(() -> db.raw().batchPut(entries));
+            return output.acknowledge("written");
+        }
+    }
+
+    private static ExitCode entries(Iterable<KeyValue> entries, Output output) {
+        output.entries(
+                entries,
+                entry -> output.encoded(entry.key()) + '\t' + output.encoded(entry.value()),
+                entry -> new EntryJson(entry.key(), entry.value()));
+        return ExitCode.OK;
+    }
+}

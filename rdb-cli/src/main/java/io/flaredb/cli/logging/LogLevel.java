@@ -1,0 +1,49 @@
+package io.flaredb.cli.logging;
+
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import java.util.Map;
+import picocli.CommandLine.TypeConversionException;
+
+/** The verbosity of the log that a process writes to stderr. */
+public enum LogLevel {
+    /** No log. The error that terminates a command is still printed. */
+    OFF,
+    /** Failures that require an operator's action. */
+    ERROR,
+    /** Also abnormal conditions that the process tolerates. */
+    WARN,
+    /** Also routine events. */
+    INFO,
+    /** All events, with stack traces. */
+    DEBUG;
+
+    private static final String VARIABLE = "FLAREDB_LOG_LEVEL";
+
+    /**
+     * Returns the level in {@code FLAREDB_LOG_LEVEL}, or the default if the variable is unset or
+     * empty.
+     *
+     * @throws CommandException if the value is not a log level
+     */
+    public static LogLevel ofEnvironment(Map<String, String> variables, LogLevel defaultLevel) {
+        String text = variables.getOrDefault(VARIABLE, "");
+        if (text.isEmpty()) {
+            return defaultLevel;
+        }
+        try {
+            return new Converter().convert(text);
+        } catch (TypeConversionException e) {
+            throw new CommandException(
+                    ExitCode.USAGE, "invalid value for " + VARIABLE + ": " + e.getMessage());
+        }
+    }
+
+    /** Parses a log level. */
+    public static final class Converter extends Converters.Choice<LogLevel> {
+        Converter() {
+            super(values());
+        }
+    }
+}

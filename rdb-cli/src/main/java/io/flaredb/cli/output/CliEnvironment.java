@@ -1,0 +1,40 @@
+package io.flaredb.cli.output;
+
+import java.io.FileDescriptor;
+import java.io.FileInputStream;
+import java.io.FileOutputStream;
+import java.io.InputStream;
+import java.io.PrintStream;
+import java.nio.charset.StandardCharsets;
+import java.util.Map;
+import picocli.CommandLine.Model.CommandSpec;
+
+/**
+ * The standard streams and environment variables of one command invocation. Tests supply their own.
+ *
+ * @param in the source of {@code --value-file -}
+ * @param out receives results
+ * @param err receives diagnostics and logs, in UTF-8
+ */
+public record CliEnvironment(
+        InputStream in, StdoutWriter out, PrintStream err, Map<String, String> variables) {
+    /** Implemented by the root command, so that every subcommand can find the environment. */
+    public interface Provider {
+        CliEnvironment environment();
+    }
+
+    /** Returns the environment of the invocation that the command belongs to. */
+    public static CliEnvironment of(CommandSpec command) {
+        return ((Provider) command.root().userObject()).environment();
+    }
+
+    /** Returns the environment of this process. Stdout is buffered until it is flushed. */
+    public static CliEnvironment ofProcess() {
+        return new CliEnvironment(
+                new FileInputStream(FileDescriptor.in),
+                new StdoutWriter(new FileOutputStream(FileDescriptor.out)),
+                new PrintStream(
+                        new FileOutputStream(FileDescriptor.err), true, StandardCharsets.UTF_8),
+                System.getenv());
+    }
+}

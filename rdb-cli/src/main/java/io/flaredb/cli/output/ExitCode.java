@@ -1,0 +1,40 @@
+package io.flaredb.cli.output;
+
+/**
+ * The exit status of a command. Scripts depend on these numbers, so their meanings never change.
+ */
+public enum ExitCode {
+    /** The command succeeded. */
+    OK(0, "ok"),
+    /** The command failed for a reason that has no code of its own. */
+    FAILED(1, "failed"),
+    /** The command line is invalid. Nothing was changed. */
+    USAGE(2, "usage"),
+    /** A key was not at the expected version. Nothing was changed. */
+    CONFLICT(3, "conflict"),
+    /** The key does not exist. */
+    NOT_FOUND(4, "not_found"),
+    /** The cluster did not respond within the timeout. Nothing was changed. */
+    UNAVAILABLE(5, "unavailable"),
+    /** A write was sent but no response arrived. It may or may not have been applied. */
+    OUTCOME_UNKNOWN(6, "outcome_unknown"),
+    /** Stdout was closed. Shells report the same status for a process that SIGPIPE terminates. */
+    BROKEN_PIPE(141, "broken_pipe");
+
+    private final int number;
+    private final String jsonName;
+
+    ExitCode(int number, String jsonName) {
+        this.number = number;
+        this.jsonName = jsonName;
+    }
+
+    public int number() {
+        return number;
+    }
+
+    /** Returns the value of the {@code error} field in JSON error output. */
+    public String jsonName() {
+        return jsonName;
+    }
+}

@@ -1,0 +1,52 @@
+package io.flaredb.cli;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.StdoutWriter;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.OutputStream;
+import java.io.PrintStream;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+
+/** The exit code and output of one {@code flaredb} invocation in this process. */
+public record CliRun(int exitCode, String out, String err) {
+    /** Runs {@code flaredb} with empty stdin and no environment variables. */
+    public static CliRun flaredb(String... args) {
+        return flaredb(Map.of(), new byte[0], args);
+    }
+
+    public static CliRun flaredb(Map<String, String> env, byte[] stdin, String... args) {
+        ByteArrayOutputStream out = new ByteArrayOutputStream();
+        CliRun run = writingTo(out, env, stdin, args);
+        return new CliRun(run.exitCode(), out.toString(UTF_8), run.err());
+    }
+
+    /** Runs {@code flaredb} with the given stdout, whose content is not captured. */
+    public static CliRun writingTo(OutputStream out, Map<String, String> env, String... args) {
+        return writingTo(out, env, new byte[0], args);
+    }
+
+    private static CliRun writingTo(
+            OutputStream out, Map<String, String> env, byte[] stdin, String... args) {
+        ByteArrayOutputStream err = new ByteArrayOutputStream();
+        CliEnvironment environment =
+                new CliEnvironment(
+                        new ByteArrayInputStream(stdin),
+                        new StdoutWriter(out),
+                        new PrintStream(err, true, UTF_8),
+                        env);
+        int exitCode = Main.run(environment, args);
+        return new CliRun(exitCode, "", err.toString(UTF_8));
+    }
+
+    /** Runs {@code flaredb} with space-separated arguments, followed by further arguments. */
+    public static CliRun words(String words, String... more) {
+        List<String> args = new ArrayList<>(List.of(words.split(" ")));
+        args.addAll(List.of(more));
+        return flaredb(args.toArray(String[]::new));
+    }
+}

@@ -1,0 +1,373 @@
+package io.flaredb.cli.daemon;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.google.gson.JsonArray;
+import com.google.gson.JsonParser;
+import io.flaredb.cli.CliRun;
+import io.flaredb.cli.InProcessDaemon;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/**
+ * Tests the startup, startup failures and shutdown of {@code dev}, {@code pd} and {@code server}.
+ */
+class DaemonCommandsTest {
+    private static final String ANY = "127.0.0.1:0";
+
+    @TempDir private Path directory;
+
+    @Test
+    void pdAndServerPrintReadyLinesAndStopGracefully() throws Exception {
+        try (InProcessDaemon pd = pd("pd");
+                InProcessDaemon server = server("store", pd.ready("ready:"))) {
+            assertThat(pd.out())
+                    .matches(
+                            "flaredb pd ready: 127\\.0\\.0\\.1:\\d+ cluster \\d+ data "
+                                    + directory.resolve("pd")
+                                    + "\n");
+            assertThat(server.out())
+                    .isEqualTo(
+                            "flaredb server ready: "
+                                    + server.ready("ready:")
+                                    + " store 1 cluster "
+                                    + pd.ready("cluster")
+                                    + " pd "
+                                    + pd.ready("ready:")
+                                    + " data "
+                                    + directory.resolve("store")
+                                    + "\n");
+            assertThat(server.stop()).isZero();
+            assertThat(pd.stop()).isZero();
+            assertThat(server.err()).isEmpty();
+            assertThat(pd.err()).isEmpty();
+        }
+    }
+
+    @Test
+    void devKeepsItsDataAcrossRestarts() throws Exception {
+        String cluster;
+        try (InProcessDaemon dev = dev("data")) {
+            cluster = dev.ready("cluster");
+            assertThat(CliRun.words("raw put k v --pd", dev.ready("pd")).exitCode()).isZero();
+        }
+        try (InProcessDaemon dev = dev("data")) {
+            assertThat(dev.ready("cluster")).isEqualTo(cluster);
+            assertThat(CliRun.words("raw get k --pd", dev.ready("pd")).out()).isEqualTo("v\n");
+        }
+        assertThat(directory.resolve("data/pd")).isDirectory();
+        assertThat(directory.resolve("data/store")).isDirectory();
+    }
+
+    @Test
+    void rejectsAPortInUse() throws Exception {
+        try (ServerSocket other = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
+                InProcessDaemon pd = pd("pd")) {
+            String taken = "127.0.0.1:" + other.getLocalPort();
+            String message = "cannot listen on " + taken + ": the address is already in use";
+            assertRejected(message, "pd", "--addr", taken, "--data-dir", path("other-pd"));
+            assertRejected(
+                    message,
+                    "server",
+                    "--addr",
+                    taken,
+                    "--pd",
+                    pd.ready("ready:"),
+                    "--data-dir",
+                    path("other-store"));
+            assertRejected(message, "dev", "--pd-addr", taken, "--data-dir", path("a"));
+            assertRejected(
+                    message, "dev", "--pd-addr", ANY, "--addr", taken, "--data-dir", path("a"));
+        }
+    }
+
+    @Test
+    void rejectsALockedOrUnrelatedDataDirectory() throws Exception {
+        Path foreign = Files.createDirectory(directory.resolve("foreign"));
+        Files.writeString(foreign.resolve("letter.txt"), "Dear Sir or Madam");
+        Path file = Files.writeString(directory.resolve("file"), "");
+        try (InProcessDaemon pd = pd("pd")) {
+            String pdAddress = pd.ready("ready:");
+            assertRejected(
+                    "data folder " + path("pd") + " is in use by this process",
+                    "pd",
+                    "--addr",
+                    ANY,
+                    "--data-dir",
+                    path("pd"));
+            assertRejected(
+                    "data folder "
+                            + foreign
+                            + " is not empty and not FlareDB's: it holds letter.txt",
+                    "pd",
+                    "--addr",
+                    ANY,
+                    "--data-dir",
+                    foreign.toString());
+            assertRejected(
+                    "data folder " + file + " is not a directory",
+                    "server",
+                    "--addr",
+                    ANY,
+                    "--pd",
+                    pdAddress,
+                    "--data-dir",
+                    file.toString());
+        }
+        assertThat(Files.readString(foreign.resolve("letter.txt"))).isEqualTo("Dear Sir or Madam");
+    }
+
+    @Test
+    void rejectsAStoreOfAnotherCluster() throws Exception {
+        try (InProcessDaemon pd = pd("pd");
+                InProcessDaemon server = server("store", pd.ready("ready:"))) {
+            assertThat(server.stop()).isZero();
+        }
+        try (InProcessDaemon other = pd("other-pd")) {
+            CliRun run =
+                    CliRun.flaredb(
+                            "server",
+                            "--addr",
+                            ANY,
+                            "--pd",
+                            other.ready("ready:"),
+                            "--data-dir",
+                            path("store"));
+            assertThat(run.err())
+                    .startsWith("flaredb: ")
+                    .contains("refuses", other.ready("cluster"))
+                    .hasLineCount(1);
+            assertThat(run.exitCode()).isEqualTo(1);
+            assertThat(run.out()).isEmpty();
+        }
+    }
+
+    @Test
+    void serverExitsWhenPdIsUnreachable() throws IOException {
+        String unusedAddress;
+        try (ServerSocket free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+            unusedAddress = "127.0.0.1:" + free.getLocalPort();
+        }
+        CliRun run =
+                CliRun.flaredb(
+                        "server",
+                        "--addr",
+                        ANY,
+                        "--pd",
+                        unusedAddress,
+                        "--join-timeout",
+                        "300ms",
+                        "--data-dir",
+                        path("store"));
+        assertThat(run.exitCode()).isEqualTo(5);
+        assertThat(run.err())
+                .isEqualTo(
+                        "flaredb: the placement driver at "
+                                + unusedAddress
+                                + " cannot be reached: connection refused\n");
+    }
+
+    @Test
+    void serverReportsAnAddressThatIsNotAPd() throws Exception {
+        try (InProcessDaemon pd = pd("pd");
+                InProcessDaemon store = server("store", pd.ready("ready:"))) {
+            String notPd = store.ready("ready:");
+            assertRejected(
+                    "the placement driver at "
+                            + notPd
+                            + " does not know this operation: is it another kind of server, or an"
+                            + " older one?",
+                    "server",
+                    "--addr",
+                    ANY,
+                    "--pd",
+                    notPd,
+                    "--data-dir",
+                    path("other"));
+        }
+    }
+
+    @Test
+    void initialStoresWaitForEachOther() throws Exception {
+        try (InProcessDaemon pd = pd("pd")) {
+            String[] options = {
+                "server",
+                "--addr",
+                ANY,
+                "--pd",
+                pd.ready("ready:"),
+                "--initial-replicas",
+                "2",
+                "--initial-regions",
+                "b,ü",
+                "--read-mode=lease",
+                "--election-timeout=500ms",
+                "--data-dir"
+            };
+            InProcessDaemon first = InProcessDaemon.launch(with(options, path("store-1")));
+            try (first;
+                    InProcessDaemon second =
+                            InProcessDaemon.start(with(options, path("store-2")))) {
+                first.awaitReady();
+                JsonArray regions =
+                        JsonParser.parseString(
+                                        CliRun.words("region list -o json --pd", pd.ready("ready:"))
+                                                .out())
+                                .getAsJsonObject()
+                                .getAsJsonArray("regions");
+                assertThat(regions)
+                        .extracting(each -> each.getAsJsonObject().get("end_key").getAsString())
+                        .containsExactly("b", "ü", "");
+                assertThat(regions)
+                        .extracting(each -> each.getAsJsonObject().getAsJsonArray("stores").size())
+                        .containsExactly(2, 2, 2);
+                assertThat(first.err() + second.err()).doesNotContain("flaredb: ");
+            }
+        }
+    }
+
+    @Test
+    void serverCanStopAndRestartWhileWaitingForBootstrap() throws Exception {
+        try (InProcessDaemon pd = pd("pd")) {
+            String address = pd.ready("ready:");
+            String[] options = {
+                "server", "--addr", ANY, "--pd", address, "--initial-replicas=2", "--data-dir"
+            };
+            InProcessDaemon waiting = InProcessDaemon.launch(with(options, path("store-1")));
+            await().atMost(InProcessDaemon.DEADLINE)
+                    .until(() ->
+                            CliRun.words("store list --pd", address).out().contains("127.0.0.1"));
+
+            assertThat(waiting.stop()).isZero();
+
+            assertThat(waiting.out() + waiting.err()).isEmpty();
+            InProcessDaemon again = InProcessDaemon.launch(with(options, path("store-1")));
+            try (again;
+                    InProcessDaemon second =
+                            InProcessDaemon.start(with(options, path("store-2")))) {
+                again.awaitReady();
+                assertThat(again.out() + second.out()).contains(" store 1 ", " store 2 ");
+            }
+        }
+    }
+
+    private static String[] with(String[] options, String last) {
+        String[] all = Arrays.copyOf(options, options.length + 1);
+        all[options.length] = last;
+        return all;
+    }
+
+    @Test
+    void devRejectsADirectoryOfADifferentNodeCount() throws Exception {
+        Files.createDirectories(directory.resolve("one/store"));
+        assertRejected(
+                "data directory "
+                        + path("one")
+                        + " belongs to a single-process cluster; start it without --nodes, or use another --data-dir",
+                "dev",
+                "--nodes",
+                "3",
+                "--data-dir",
+                path("one"));
+        for (int i = 1; i <= 3; i++) {
+            Files.createDirectories(directory.resolve("three/store-" + i));
+        }
+        String message =
+                "data directory "
+                        + path("three")
+                        + " belongs to a cluster of 3 stores; start it with --nodes 3, or use another --data-dir";
+        assertRejected(message, "dev", "--data-dir", path("three"));
+        assertRejected(message, "dev", "--nodes", "2", "--data-dir", path("three"));
+        Files.delete(directory.resolve("three/store-1")); // only one store is lost
+        assertRejected(message, "dev", "--data-dir", path("three"));
+        assertRejected(message, "dev", "--nodes", "2", "--data-dir", path("three"));
+    }
+
+    @Test
+    void devRejectsADirectoryWhoseStoreIsMissing() throws Exception {
+        try (InProcessDaemon dev = dev("data")) {
+            assertThat(dev.stop()).isZero();
+        }
+        Path store = directory.resolve("data/store");
+        Files.move(store, directory.resolve("elsewhere"));
+        assertRejected(
+                "data directory "
+                        + path("data")
+                        + " has no \"store\" subdirectory, but its PD has a registered store; restore the subdirectory, or use another --data-dir",
+                "dev",
+                "--pd-addr",
+                ANY,
+                "--addr",
+                ANY,
+                "--data-dir",
+                path("data"));
+        assertThat(store).doesNotExist();
+        Files.move(directory.resolve("elsewhere"), store);
+        try (InProcessDaemon dev = dev("data")) {
+            assertThat(dev.stop()).isZero();
+        }
+    }
+
+    @Test
+    void devRejectsADirectoryThatItDidNotCreate() throws Exception {
+        Path foreign = Files.createDirectory(directory.resolve("foreign"));
+        Files.writeString(foreign.resolve("letter.txt"), "Dear Sir or Madam");
+        String holds = " is not empty and not FlareDB's: it holds letter.txt";
+        assertDevRejects("data folder " + foreign + holds, foreign);
+        assertThat(foreign).isDirectoryNotContaining(file -> !file.endsWith("letter.txt"));
+        try (InProcessDaemon pd = pd("pd")) {
+            String standalone =
+                    " belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb server', or use another";
+            assertDevRejects(
+                    "data directory " + path("pd") + standalone + " --data-dir",
+                    directory.resolve("pd"));
+            assertThat(pd.stop()).isZero();
+        }
+    }
+
+    private void assertDevRejects(String message, Path data) {
+        assertRejected(
+                message, "dev", "--pd-addr", ANY, "--addr", ANY, "--data-dir", data.toString());
+        assertRejected(message, "dev", "--nodes", "2", "--data-dir", data.toString());
+    }
+
+    @Test
+    void devAcceptsANewFileSystemAndAPartlyCreatedDirectory() throws Exception {
+        Files.createDirectories(directory.resolve("fresh/lost+found"));
+        Files.createDirectories(directory.resolve("begun/pd"));
+        for (String data : List.of("fresh", "begun")) {
+            try (InProcessDaemon dev = dev(data)) {
+                assertThat(dev.stop()).isZero();
+            }
+        }
+    }
+
+    private void assertRejected(String message, String... args) {
+        assertThat(CliRun.flaredb(args)).isEqualTo(new CliRun(1, "", "flaredb: " + message + "\n"));
+    }
+
+    private InProcessDaemon pd(String data) {
+        return InProcessDaemon.start("pd", "--addr", ANY, "--data-dir", path(data));
+    }
+
+    private InProcessDaemon server(String data, String pd) {
+        return InProcessDaemon.start("server", "--addr", ANY, "--pd", pd, "--data-dir", path(data));
+    }
+
+    private InProcessDaemon dev(String data) {
+        return InProcessDaemon.start(
+                "dev", "--pd-addr", ANY, "--addr", ANY, "--data-dir", path(data));
+    }
+
+    private String path(String name) {
+        return directory.resolve(name).toString();
+    }
+}
