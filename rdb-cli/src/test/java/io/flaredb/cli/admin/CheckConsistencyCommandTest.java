@@ -83,7 +83,7 @@ class CheckConsistencyCommandTest {
         assertThat(CheckConsistencyCommand.failure(List.of(SAME))).isNull();
     }
 
-    private static String json(RegionCheck... checks) {
+    private static String json(ConsistencyReport... checks) {
         return new JsonFormat(Encoding.UTF8).format(CheckConsistencyCommand.json(List.of(checks)));
     }
 
