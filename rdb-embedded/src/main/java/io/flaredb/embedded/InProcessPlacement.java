@@ -69,7 +69,7 @@ record InProcessPlacement(PlacementDriver driver) implements PdClient {
                 case PlacementDriverException.InvalidRequest _,
                         PlacementDriverException.WrongCluster _,
                         PlacementDriverException.StoreInUse _,
-                        PlacementDriverException.OtherFirstRegions _,
+                        PlacementDriverException.BootstrapMismatch _,
                         PlacementDriverException.NotFound _ ->
                         PdException.refused(message, e);
             };

@@ -8,61 +8,61 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How a store wants the first regions to be.
+ * The initial region layout that a store requests for a new cluster.
  *
- * @param replicas stores of each region
- * @param splitKeys ascending
+ * @param replicas the number of replicas of each region
+ * @param splitKeys the region boundaries, in strictly ascending order
  */
 record BootstrapSpec(int replicas, List<ByteString> splitKeys) {
     private static final int MAX_REPLICAS = 7;
 
-    /** All first regions are one batch of records, with one that is not a region. */
+    /** All initial regions and the next peer ID must fit into one write batch. */
     private static final int MAX_SPLIT_KEYS = SizeLimits.MAX_BATCH_ENTRIES - 2;
 
-    private static final int NAMED_KEYS = 3;
+    private static final int MAX_PRINTED_KEYS = 3;
 
     BootstrapSpec {
         splitKeys = List.copyOf(splitKeys);
         if (replicas < 1 || replicas > MAX_REPLICAS) {
             throw new PlacementDriverException.InvalidRequest(
-                    "%s replicas: allowed are 1 to %d"
+                    "replica count is %s; it must be between 1 and %d"
                             .formatted(Integer.toUnsignedString(replicas), MAX_REPLICAS));
         }
         if (splitKeys.size() > MAX_SPLIT_KEYS) {
             throw new PlacementDriverException.InvalidRequest(
-                    "%d split keys: allowed are at most %d"
+                    "%d split keys were given; the maximum is %d"
                             .formatted(splitKeys.size(), MAX_SPLIT_KEYS));
         }
-        Bytes before = Bytes.EMPTY;
+        Bytes previous = Bytes.EMPTY;
         for (ByteString splitKey : splitKeys) {
             @Nullable String problem = SizeLimits.keyProblem(splitKey.size());
             if (problem != null) {
-                throw new PlacementDriverException.InvalidRequest("a split key: " + problem);
+                throw new PlacementDriverException.InvalidRequest("invalid split key: " + problem);
             }
             Bytes key = Bytes.wrap(splitKey.toByteArray());
-            if (key.compareTo(before) <= 0) {
+            if (key.compareTo(previous) <= 0) {
                 throw new PlacementDriverException.InvalidRequest(
-                        "split key %s after %s: they must ascend, each once"
-                                .formatted(key, before));
+                        "split key %s follows %s; split keys must be strictly ascending"
+                                .formatted(key, previous));
             }
-            before = key;
+            previous = key;
         }
     }
 
-    /** For a person; the first keys only where there are many. */
+    /** Describes the layout for error messages. A long list of split keys is abbreviated. */
     @Override
     public String toString() {
-        String each = " of " + replicas + (replicas == 1 ? " replica" : " replicas");
+        String replicaText = " of " + replicas + (replicas == 1 ? " replica" : " replicas");
         if (splitKeys.isEmpty()) {
-            return "1 region" + each;
+            return "1 region" + replicaText;
         }
         return splitKeys.stream()
-                .limit(NAMED_KEYS)
+                .limit(MAX_PRINTED_KEYS)
                 .map(key -> Bytes.wrap(key.toByteArray()).toString())
                 .collect(
                         Collectors.joining(
                                 ", ",
-                                splitKeys.size() + 1 + " regions" + each + " split at ",
-                                splitKeys.size() > NAMED_KEYS ? ", ..." : ""));
+                                splitKeys.size() + 1 + " regions" + replicaText + " split at ",
+                                splitKeys.size() > MAX_PRINTED_KEYS ? ", ..." : ""));
     }
 }

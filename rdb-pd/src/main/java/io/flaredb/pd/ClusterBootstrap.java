@@ -15,70 +15,77 @@ import java.util.TreeMap;
 import java.util.function.LongPredicate;
 
 /**
- * Brings the stores of a new cluster together and decides on its first regions.
+ * Collects bootstrap requests from the stores of a new cluster and creates the initial regions.
  *
- * <p>A store asks again and again, so who asked is remembered in memory only: after a restart of
- * the placement driver, or of the store, it asks anew. While a store waits, what it asked for
- * rules; a store that asks no more waits no longer.
+ * <p>Stores repeat their request until the cluster is bootstrapped, so pending requests are kept
+ * only in memory. All waiting stores must request the same layout. A store that stops sending
+ * requests is dropped from the waiting set.
  *
- * <p>Not thread-safe: called within changes, of which there is one at a time.
+ * <p>Not thread-safe. It is called only inside {@link MetadataStore#change}, which serializes
+ * callers.
  */
 final class ClusterBootstrap {
-    /** By store id. */
+    /** The layout that each waiting store requested, by store ID. */
     private final Map<Long, BootstrapSpec> waiting = new TreeMap<>(Long::compareUnsigned);
 
     private final LongPredicate isUp;
 
     /**
-     * @param isUp whether a store has asked lately
+     * Creates a bootstrap coordinator.
+     *
+     * @param isUp tests whether a store has sent a bootstrap request recently
      */
     ClusterBootstrap(LongPredicate isUp) {
         this.isUp = isUp;
     }
 
-    /** A change without records: the cluster has regions already, or stores are missing. */
+    /**
+     * Handles one request. The change is empty if the cluster is already bootstrapped or needs more
+     * stores.
+     */
     Change decide(ClusterState state, long storeId, BootstrapSpec layout) {
         if (state.isBootstrapped()) {
             waiting.clear();
             return new Change(state, List.of());
         }
         waiting.keySet().removeIf(id -> !isUp.test(id));
-        waiting.remove(storeId); // what it asked for before counts no more
-        waiting.forEach((other, asked) -> {
-            if (!asked.equals(layout)) {
-                throw new PlacementDriverException.OtherFirstRegions(
-                        "store %s asks for %s as first regions, store %s, which waits, for %s: all"
+        waiting.remove(storeId); // The new request supersedes the previous one.
+        waiting.forEach((other, requested) -> {
+            if (!requested.equals(layout)) {
+                throw new PlacementDriverException.BootstrapMismatch(
+                        "store %s requests %s, but waiting store %s requests %s"
                                         .formatted(
                                                 Long.toUnsignedString(storeId),
                                                 layout,
                                                 Long.toUnsignedString(other),
-                                                asked)
-                                + " stores of a new cluster must ask for the same");
+                                                requested)
+                                + "; all stores of a new cluster must request the same initial regions");
             }
         });
         waiting.put(storeId, layout);
         if (waiting.size() < layout.replicas()) {
             return new Change(state, List.of());
         }
-        // More wait if the regions were decided on before and could not be written down.
+        // More stores than replicas can be waiting if an earlier attempt to persist the regions
+        // failed.
         List<RegionRoute> routes =
                 regions(
                         layout,
                         waiting.keySet().stream().limit(layout.replicas()).toList(),
                         state.nextPeerId());
-        ClusterState next = state.withFirstRegions(routes);
+        ClusterState next = state.withInitialRegions(routes);
         List<RawEntry> records = new ArrayList<>();
         records.add(MetadataCodec.nextPeerId(next.nextPeerId()));
         routes.forEach(route -> records.add(MetadataCodec.region(route)));
         return new Change(next, records);
     }
 
-    /** How many more stores must ask for this. */
+    /** Returns how many more stores must request this layout. */
     int missing(BootstrapSpec layout) {
         return Math.max(0, layout.replicas() - waiting.size());
     }
 
-    /** Another store comes first in each region, so that not all leaders begin at one store. */
+    /** Rotates the peer order from region to region to spread the initial leaders across stores. */
     private static List<RegionRoute> regions(
             BootstrapSpec layout, List<Long> stores, long firstPeerId) {
         List<RegionRoute> routes = new ArrayList<>();
@@ -105,8 +112,8 @@ final class ClusterBootstrap {
         return routes;
     }
 
-    /** Reads a request that may hold anything. */
-    static BootstrapSpec layoutOf(BootstrapRequest request) {
+    /** Validates a request and returns its layout. */
+    static BootstrapSpec specOf(BootstrapRequest request) {
         return new BootstrapSpec(request.getReplicas(), request.getSplitKeysList());
     }
 }

@@ -15,14 +15,15 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * All that the placement driver knows of stores and regions at one moment. Immutable: a change
- * makes a copy, which is cheap enough for the few hundred stores and thousands of regions there are
- * and lets readers do without locks.
+ * An immutable snapshot of the placement driver's store and region metadata.
  *
- * @param nextStoreId unsigned
- * @param nextPeerId unsigned; above each peer id there ever was
- * @param stores by id, in unsigned order
- * @param regions by first key; each is a route without its stores. None: not bootstrapped yet
+ * <p>Each change copies the affected map. This is cheap enough for hundreds of stores and thousands
+ * of regions, and readers need no lock.
+ *
+ * @param nextStoreId the next store ID to allocate, unsigned
+ * @param nextPeerId the next peer ID to allocate, unsigned; greater than every peer ID ever used
+ * @param stores the stores by ID, in unsigned order
+ * @param regions the routes by start key, without store addresses; empty before bootstrap
  */
 record ClusterState(
         long nextStoreId,
@@ -30,7 +31,7 @@ record ClusterState(
         NavigableMap<Long, StoreRecord> stores,
         NavigableMap<Bytes, RegionRoute> regions) {
 
-    /** Whether the cluster has its first regions. */
+    /** Returns whether the initial regions have been created. */
     boolean isBootstrapped() {
         return !regions.isEmpty();
     }
@@ -43,24 +44,27 @@ record ClusterState(
         return first(stores.values().stream().filter(store -> store.address().equals(address)));
     }
 
-    /** What is known of a region; found at once where that has the same first key. */
-    @Nullable RegionRoute known(Region region) {
-        RegionRoute there = regions.get(rangeOf(region).startInclusive());
-        return there != null && there.getRegion().getId() == region.getId()
-                ? there
+    /**
+     * Returns the stored route with this region's ID. Avoids a linear search if the start key is
+     * unchanged.
+     */
+    @Nullable RegionRoute findRoute(Region region) {
+        RegionRoute atStartKey = regions.get(rangeOf(region).startInclusive());
+        return atStartKey != null && atStartKey.getRegion().getId() == region.getId()
+                ? atStartKey
                 : first(
                         regions.values().stream()
                                 .filter(route -> route.getRegion().getId() == region.getId()));
     }
 
-    /** Whether there was a store of that id. */
+    /** Returns whether this ID was allocated to a store that has since been removed. */
     boolean wasRemoved(long storeId) {
         return storeId != 0
                 && !stores.containsKey(storeId)
                 && Long.compareUnsigned(storeId, nextStoreId) < 0;
     }
 
-    /** The regions with a peer on a store, in key order. */
+    /** Returns the regions that have a peer on the store, in key order. */
     Stream<Region> regionsOn(long storeId) {
         return regions.values().stream()
                 .map(RegionRoute::getRegion)
@@ -76,7 +80,7 @@ record ClusterState(
                 : null;
     }
 
-    /** The regions that share keys with the range, in key order. */
+    /** Returns the regions that overlap the range, in key order. */
     Stream<RegionRoute> regionsIn(KeyRange range) {
         if (range.isEmpty()) {
             return Stream.empty();
@@ -97,7 +101,7 @@ record ClusterState(
                 isNew ? nextStoreId + 1 : nextStoreId, nextPeerId, changed, regions);
     }
 
-    /** Its id is not given again. */
+    /** Removes a store. Its ID is never reused. */
     ClusterState withoutStore(long id) {
         NavigableMap<Long, StoreRecord> changed = new TreeMap<>(stores);
         changed.remove(id);
@@ -106,27 +110,31 @@ record ClusterState(
 
     ClusterState withRegion(RegionRoute route) {
         NavigableMap<Bytes, RegionRoute> changed = new TreeMap<>(regions);
-        RegionRoute before = known(route.getRegion());
+        RegionRoute before = findRoute(route.getRegion());
         if (before != null) {
             changed.remove(startOf(before));
         }
         changed.put(startOf(route), route);
-        return new ClusterState(nextStoreId, above(nextPeerId, List.of(route)), stores, changed);
+        return new ClusterState(
+                nextStoreId, nextPeerIdAfter(nextPeerId, List.of(route)), stores, changed);
     }
 
-    ClusterState withFirstRegions(List<RegionRoute> routes) {
+    ClusterState withInitialRegions(List<RegionRoute> routes) {
         NavigableMap<Bytes, RegionRoute> first = new TreeMap<>();
         routes.forEach(route -> first.put(startOf(route), route));
-        return new ClusterState(nextStoreId, above(nextPeerId, routes), stores, first);
+        return new ClusterState(nextStoreId, nextPeerIdAfter(nextPeerId, routes), stores, first);
     }
 
-    /** Its {@link #nextPeerId} less one is given out now. */
-    ClusterState withPeerIdGiven() {
+    /** Allocates a peer ID: the returned state's {@link #nextPeerId} minus one. */
+    ClusterState withPeerIdAllocated() {
         return new ClusterState(nextStoreId, nextPeerId + 1, stores, regions);
     }
 
-    /** The least peer id, not below {@code nextPeerId}, that is above those of the regions. */
-    static long above(long nextPeerId, Collection<RegionRoute> routes) {
+    /**
+     * Returns the smallest ID that is at least {@code nextPeerId} and greater than every peer ID in
+     * the routes.
+     */
+    static long nextPeerIdAfter(long nextPeerId, Collection<RegionRoute> routes) {
         long next = nextPeerId;
         for (RegionRoute route : routes) {
             for (Peer peer : route.getRegion().getPeersList()) {

@@ -7,60 +7,68 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
 
 /**
- * Which stores were heard of lately. By a clock that only goes forward, hence not durable: after a
- * restart a store is neither up nor known to be silent until it is heard of, or had the time to be.
- * Nor is it after a while in which nobody was heard of or asked about: then it is this process that
- * stood still, or was cut off.
+ * Tracks which stores have sent a heartbeat recently, using a monotonic clock. The state is not
+ * persisted.
+ *
+ * <p>A store can be neither up nor down. This is the case after a restart of the placement driver,
+ * until the store sends a heartbeat or the timeout elapses. It is also the case after a period
+ * without any heartbeat or query, which suggests that the placement driver itself was paused or
+ * partitioned.
  *
  * <p>Thread-safe.
  */
 final class HeartbeatTracker {
     private final LongSupplier nanoClock;
-    private final long limitNanos;
-    private final Map<Long, Long> heardNanos = new ConcurrentHashMap<>();
+    private final long timeoutNanos;
+    private final Map<Long, Long> lastHeartbeatNanos = new ConcurrentHashMap<>();
 
     @GuardedBy("this")
-    private long lastNanos; // when anybody was heard of, or asked about
+    private long lastActiveNanos; // the last heartbeat or query
 
     @GuardedBy("this")
-    private long sinceNanos; // when that began to happen again and again
+    private long activeSinceNanos; // the start of the current period of uninterrupted activity
 
-    HeartbeatTracker(LongSupplier nanoClock, Duration limit) {
+    HeartbeatTracker(LongSupplier nanoClock, Duration timeout) {
         this.nanoClock = nanoClock;
-        this.limitNanos = limit.toNanos();
-        this.lastNanos = nanoClock.getAsLong();
-        this.sinceNanos = lastNanos;
+        this.timeoutNanos = timeout.toNanos();
+        this.lastActiveNanos = nanoClock.getAsLong();
+        this.activeSinceNanos = lastActiveNanos;
     }
 
-    void heardOf(long storeId) {
-        heardNanos.put(storeId, nanoClock.getAsLong());
-        listening();
+    void recordHeartbeat(long storeId) {
+        lastHeartbeatNanos.put(storeId, nanoClock.getAsLong());
+        markActive();
     }
 
-    /** Since when there was somebody here to hear them. */
-    private synchronized long listening() {
+    /**
+     * Records activity and returns the time since which this process has been continuously active.
+     */
+    private synchronized long markActive() {
         long now = nanoClock.getAsLong();
-        if (now - lastNanos > limitNanos / 2) {
-            sinceNanos = now;
+        if (now - lastActiveNanos > timeoutNanos / 2) {
+            activeSinceNanos = now;
         }
-        lastNanos = now;
-        return sinceNanos;
+        lastActiveNanos = now;
+        return activeSinceNanos;
     }
 
-    /** Heard of within the limit. */
+    /** Returns whether the store has sent a heartbeat within the timeout. */
     boolean isUp(long storeId) {
-        Long heard = heardNanos.get(storeId);
-        return heard != null && !isOver(heard);
+        Long lastHeartbeat = lastHeartbeatNanos.get(storeId);
+        return lastHeartbeat != null && !hasTimedOut(lastHeartbeat);
     }
 
-    /** Not heard of for longer than the limit, while there was someone to hear it. */
-    boolean isSilent(long storeId) {
-        long listening = listening();
-        Long heard = heardNanos.get(storeId);
-        return isOver(listening) && (heard == null || isOver(heard));
+    /**
+     * Returns whether the store has missed heartbeats for the entire timeout while this process was
+     * active.
+     */
+    boolean isDown(long storeId) {
+        long activeSince = markActive();
+        Long lastHeartbeat = lastHeartbeatNanos.get(storeId);
+        return hasTimedOut(activeSince) && (lastHeartbeat == null || hasTimedOut(lastHeartbeat));
     }
 
-    private boolean isOver(long sinceNanos) {
-        return nanoClock.getAsLong() - sinceNanos > limitNanos;
+    private boolean hasTimedOut(long startNanos) {
+        return nanoClock.getAsLong() - startNanos > timeoutNanos;
     }
 }

@@ -17,27 +17,27 @@ import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How the placement driver's state is laid out as raw records of its data folder. Numbers are
- * big-endian.
+ * Encodes the placement driver's metadata as raw key-value entries. Integers are big-endian.
  *
  * <pre>
  * key                        value
  * -------------------------  ---------------------------------------------------------------
- * "next-peer-id"             [u64 id]; absent: above the peers of all regions
+ * "next-peer-id"             [u64 id]; if absent, derived from the peers of all regions
  * "next-store-id"            [u64 id]
  * "region/" [u64 region id]  pdpb.RegionRoute: region, leader and term only
  * "store/" [u64 store id]    [16 bytes uuid][pdpb.StoreStatus: store, last heartbeat, stats,
- *                            replaced_by]; empty: the store was removed
- * "tso-bound"                [u64 timestamp]: no timestamp at or above it was given out
+ *                            replaced_by, incarnation]; empty if the store was removed
+ * "tso-bound"                [u64 timestamp]: the high-water mark; all allocated timestamps
+ *                            are below it
  * </pre>
  *
- * <p>The cluster id is part of the folder's identity. A record "bootstrap", which earlier versions
- * wrote next to the first regions, is left alone.
+ * <p>The cluster ID is stored in the data directory's identity. The "bootstrap" entry that earlier
+ * versions wrote is ignored.
  */
 final class MetadataCodec {
-    static final Bytes TSO_BOUND = Bytes.utf8("tso-bound");
+    static final Bytes TSO_HIGH_WATER_MARK = Bytes.utf8("tso-bound");
 
-    private static final Bytes FORMER_BOOTSTRAP = Bytes.utf8("bootstrap");
+    private static final Bytes LEGACY_BOOTSTRAP = Bytes.utf8("bootstrap");
     private static final Bytes NEXT_PEER_ID = Bytes.utf8("next-peer-id");
     private static final Bytes NEXT_STORE_ID = Bytes.utf8("next-store-id");
     private static final Bytes REGION = Bytes.utf8("region/");
@@ -56,23 +56,23 @@ final class MetadataCodec {
         return new RawEntry(NEXT_STORE_ID, u64(id));
     }
 
-    static RawEntry tsoBound(long bound) {
-        return new RawEntry(TSO_BOUND, u64(bound));
+    static RawEntry tsoHighWaterMark(long bound) {
+        return new RawEntry(TSO_HIGH_WATER_MARK, u64(bound));
     }
 
     static RawEntry region(RegionRoute route) {
         return new RawEntry(
-                numbered(REGION, route.getRegion().getId()), Bytes.wrap(route.toByteArray()));
+                keyWithId(REGION, route.getRegion().getId()), Bytes.wrap(route.toByteArray()));
     }
 
     static RawEntry store(StoreRecord store) {
         byte[] status =
                 StoreStatus.newBuilder()
                         .setStore(store.descriptor())
-                        .setLastHeartbeatMs(store.lastHeardMillis())
+                        .setLastHeartbeatMs(store.lastHeartbeatMillis())
                         .setStats(store.stats())
                         .setReplacedBy(store.replacedBy())
-                        .setIncarnation(store.run())
+                        .setIncarnation(store.incarnation())
                         .build()
                         .toByteArray();
         byte[] value =
@@ -80,12 +80,12 @@ final class MetadataCodec {
                         .put(UuidBytes.encode(store.uuid()))
                         .put(status)
                         .array();
-        return new RawEntry(numbered(STORE, store.id()), Bytes.wrap(value));
+        return new RawEntry(keyWithId(STORE, store.id()), Bytes.wrap(value));
     }
 
-    /** Of a store that was removed there is a record without anything. */
+    /** Returns the tombstone of a removed store: an entry with an empty value. */
     static RawEntry removedStore(long id) {
-        return new RawEntry(numbered(STORE, id), Bytes.EMPTY);
+        return new RawEntry(keyWithId(STORE, id), Bytes.EMPTY);
     }
 
     static long readU64(Bytes key, Bytes value) {
@@ -96,32 +96,32 @@ final class MetadataCodec {
     }
 
     /**
-     * Reads the whole state.
+     * Reads all metadata.
      *
-     * @throws IllegalStateException if there is a record that no placement driver wrote
+     * @throws IllegalStateException if an entry has an unknown key or a malformed value
      */
     static ClusterState load(StorageEngine engine) {
-        Loading loading = new Loading();
+        StateBuilder builder = new StateBuilder();
         KeyRange rest = KeyRange.ALL;
         for (; ; ) {
             ScanPage<RawEntry> page = engine.scan(rest, PAGE_ENTRIES, PAGE_BYTES);
             for (RawEntry record : page.entries()) {
                 try {
-                    loading.add(record.key(), record.value());
+                    builder.add(record.key(), record.value());
                 } catch (InvalidProtocolBufferException e) {
                     throw malformed(record.key(), e);
                 }
             }
             Bytes resumeKey = page.resumeKey();
             if (resumeKey == null) {
-                return loading.done();
+                return builder.build();
             }
             rest = new KeyRange(resumeKey, Bytes.EMPTY);
         }
     }
 
-    /** What was read so far. */
-    private static final class Loading {
+    /** Accumulates the state during a scan. */
+    private static final class StateBuilder {
         private final NavigableMap<Long, StoreRecord> stores = new TreeMap<>(Long::compareUnsigned);
         private final NavigableMap<Bytes, RegionRoute> regions = new TreeMap<>();
         private long nextStoreId = 1;
@@ -138,16 +138,19 @@ final class MetadataCodec {
             } else if (startsWith(key, STORE) && value.size() >= UuidBytes.LENGTH) {
                 StoreRecord store = readStore(value.unsafeArray());
                 stores.put(store.id(), store);
-            } else if (!(startsWith(key, STORE) && value.isEmpty()) // it was removed
-                    && !key.equals(TSO_BOUND) // which is the oracle's own
-                    && !key.equals(FORMER_BOOTSTRAP)) {
+            } else if (!(startsWith(key, STORE) && value.isEmpty()) // a removed store
+                    && !key.equals(TSO_HIGH_WATER_MARK) // read by the timestamp oracle
+                    && !key.equals(LEGACY_BOOTSTRAP)) {
                 throw malformed(key, null);
             }
         }
 
-        ClusterState done() {
+        ClusterState build() {
             return new ClusterState(
-                    nextStoreId, ClusterState.above(nextPeerId, regions.values()), stores, regions);
+                    nextStoreId,
+                    ClusterState.nextPeerIdAfter(nextPeerId, regions.values()),
+                    stores,
+                    regions);
         }
     }
 
@@ -166,13 +169,18 @@ final class MetadataCodec {
                 status.getIncarnation());
     }
 
-    /** RocksDB's checksums held, so this was written by something else: refuse to guess. */
+    /**
+     * RocksDB's checksums passed, so another program wrote this entry. Fail instead of guessing.
+     */
     private static IllegalStateException malformed(Bytes key, @Nullable Exception cause) {
         return new IllegalStateException(
-                "the data folder holds a record that no placement driver wrote: key " + key, cause);
+                "the data directory contains an entry that is not placement driver"
+                        + " metadata: key "
+                        + key,
+                cause);
     }
 
-    private static Bytes numbered(Bytes prefix, long number) {
+    private static Bytes keyWithId(Bytes prefix, long number) {
         return Bytes.wrap(
                 ByteBuffer.allocate(prefix.size() + Long.BYTES)
                         .put(prefix.unsafeArray())

@@ -15,17 +15,19 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 
 /**
- * The placement driver's state: an immutable value that any thread reads, changed by one thread at
- * a time, which writes the records first and publishes the new value once they are durable.
+ * Persists the placement driver's metadata and publishes it as an immutable {@link ClusterState}.
  *
- * <p>Records go through the engine's one write path as commands of region 0, so that replicating
- * them later is replicating a region.
+ * <p>Any thread may read the state. Changes are serialized, and a new state is published only after
+ * it is durable. Entries use the storage engine's regular write path as writes of region 0, so the
+ * metadata can later be replicated like a region.
  */
 final class MetadataStore implements HighWaterMarkStore {
     /**
-     * What a decision comes to.
+     * The result of a decision.
      *
-     * @param records what of {@code next} must be durable before it is published; may be empty
+     * @param next the new state
+     * @param records the entries that must be durable before {@code next} is published; may be
+     *     empty
      */
     record Change(ClusterState next, List<RawEntry> records) {}
 
@@ -33,19 +35,21 @@ final class MetadataStore implements HighWaterMarkStore {
     private final Consumer<Throwable> onFatal;
 
     /**
-     * Held while a change is decided and written. Fair, since the engine's own is not: a stream of
-     * heartbeats must not keep the timestamp bound waiting.
+     * Held while a change is decided and written. The lock is fair, unlike the engine's, so that a
+     * stream of heartbeats cannot starve the timestamp oracle's high-water mark.
      */
-    private final ReentrantLock writes = new ReentrantLock(true);
+    private final ReentrantLock writeLock = new ReentrantLock(true);
 
-    /** Written by the holder of the lock. */
+    /** Written only while holding the lock. */
     private volatile ClusterState state;
 
-    /** A failed write may show up later, so the records must be read again. Guarded by the lock. */
-    private boolean uncertain;
+    /** Set after a failed write, which may still have been applied. Guarded by the lock. */
+    private boolean needsReload;
 
     /**
-     * @param onFatal told of a folder that is found damaged: there is no writing to it any more
+     * Loads the metadata.
+     *
+     * @param onFatal called when corruption is detected; no further writes are possible after that
      */
     MetadataStore(StorageEngine engine, Consumer<Throwable> onFatal) {
         this.engine = engine;
@@ -53,62 +57,66 @@ final class MetadataStore implements HighWaterMarkStore {
         this.state = MetadataCodec.load(engine);
     }
 
-    /** What is durable now, never waiting for a write. */
+    /** Returns the latest durable state without blocking. */
     ClusterState current() {
         return state;
     }
 
     /**
-     * Decides a change on the current state, writes it and publishes it. Durable when it returns.
+     * Computes a change from the current state, persists it and publishes it. The change is durable
+     * when this method returns.
      *
-     * @param decision may throw to refuse; then nothing changes
-     * @return the state with the change
-     * @throws PlacementDriverException.Unavailable if it could not be written
-     * @throws PlacementDriverException.InvalidRequest if a record is too long
+     * @param decision computes the change, or throws to reject the request and leave the state
+     *     unchanged
+     * @return the new state
+     * @throws PlacementDriverException.Unavailable if the write fails
+     * @throws PlacementDriverException.InvalidRequest if an entry is too large
      */
     ClusterState change(Function<ClusterState, Change> decision) {
-        writes.lock();
+        writeLock.lock();
         try (StorageBatch batch = engine.newBatch()) {
-            if (uncertain) {
+            if (needsReload) {
                 state = MetadataCodec.load(engine);
-                uncertain = false;
+                needsReload = false;
             }
             Change change = decision.apply(state);
             write(batch, change.records());
             state = change.next();
             return change.next();
         } catch (WriteFailedException e) {
-            uncertain = true;
+            needsReload = true;
             throw new PlacementDriverException.Unavailable(e);
         } catch (DataCorruptionException e) {
             onFatal.accept(e);
             throw new PlacementDriverException.Unavailable(e);
         } catch (StorageException e) {
             throw new PlacementDriverException.Unavailable(e);
-        } catch (IllegalArgumentException e) { // a record over the engine's size limits
+        } catch (IllegalArgumentException e) { // An entry exceeds the engine's size limits.
             throw new PlacementDriverException.InvalidRequest(String.valueOf(e.getMessage()));
         } finally {
-            writes.unlock();
+            writeLock.unlock();
         }
     }
 
     @Override
     public long load() {
-        var stored = engine.get(MetadataCodec.TSO_BOUND);
-        return stored == null ? 0 : MetadataCodec.readU64(MetadataCodec.TSO_BOUND, stored);
+        var stored = engine.get(MetadataCodec.TSO_HIGH_WATER_MARK);
+        return stored == null
+                ? 0
+                : MetadataCodec.readU64(MetadataCodec.TSO_HIGH_WATER_MARK, stored);
     }
 
     @Override
     public void persist(long bound) {
-        writes.lock();
+        writeLock.lock();
         try (StorageBatch batch = engine.newBatch()) {
-            engine.checkFolder(); // here, since this comes around every second
-            write(batch, List.of(MetadataCodec.tsoBound(bound)));
+            engine.checkFolder(); // Checked here because this runs about once per second.
+            write(batch, List.of(MetadataCodec.tsoHighWaterMark(bound)));
         } catch (DataCorruptionException e) {
             onFatal.accept(e);
             throw e;
         } finally {
-            writes.unlock();
+            writeLock.unlock();
         }
     }
 

@@ -31,46 +31,46 @@ import java.util.UUID;
 import java.util.function.Consumer;
 
 /**
- * Gives out timestamps, knows the stores, and knows which region holds a key.
+ * The placement driver (PD): allocates timestamps, keeps the store registry, and maps keys to
+ * regions.
  *
- * <p>Thread-safe. Timestamps and look-ups never wait for the disk. The methods that change
- * something ({@link #registerStore}, {@link #bootstrap}, {@link #allocatePeerId}, the heartbeats)
- * take turns and block until their change is durable; each may be repeated. What is asked for and
- * answered are the messages of pdpb.proto, so that a call means the same with and without a
- * network.
+ * <p>Thread-safe. Timestamp allocation and lookups never wait for the disk. Methods that modify
+ * metadata ({@link #registerStore}, {@link #bootstrap}, {@link #allocatePeerId} and the heartbeats)
+ * are serialized, block until their change is durable, and are safe to retry. Parameters and
+ * results are the messages of pdpb.proto, so embedded and remote calls have the same semantics.
  *
- * <p>Refusals are {@link PlacementDriverException}s.
+ * <p>A rejected request throws {@link PlacementDriverException}.
  */
 public final class PlacementDriver implements AutoCloseable {
-    /** Most regions one look-up returns. */
+    /** The maximum number of regions that {@link #scanRegions} returns. */
     public static final int MAX_SCAN_REGIONS = 10_000;
 
-    /** Little: what is in the data folder is kept as {@link ClusterState} as well. */
+    /** The caches are small because {@link ClusterState} holds all metadata in memory. */
     static final StorageOptions STORAGE = new StorageOptions(8 << 20, 0, 4 << 20);
 
-    /** How far the durable bound runs ahead of the timestamps given out. */
+    /** How far the persisted high-water mark runs ahead of the allocated timestamps. */
     private static final Duration TSO_AHEAD = Duration.ofSeconds(3);
 
-    /** A store heard of within this time counts as up. */
-    private static final Duration UP_FOR = Duration.ofSeconds(10);
+    /** A store is up if it has sent a heartbeat within this time. */
+    private static final Duration HEARTBEAT_TIMEOUT = Duration.ofSeconds(10);
 
     /**
-     * A store that waits for the cluster's first regions asks five times a second. One that has
-     * been silent for longer may be gone for good, and regions without a majority are no cluster.
+     * A store that waits for bootstrap sends five requests per second. After this timeout it is not
+     * assigned replicas, because it may be permanently gone and leave regions without a quorum.
      */
-    private static final Duration WAITS = Duration.ofSeconds(2);
+    private static final Duration BOOTSTRAP_WAIT_TIMEOUT = Duration.ofSeconds(2);
 
-    private static final String COPIED =
-            "both must not run, since one has a copy of the other's data folder";
+    private static final String DUPLICATE_STORE_HINT =
+            "one process is using a copy of the other's data directory; stop one of them";
 
     private final PlacementDriverOptions options;
     private final StorageEngine engine;
     private final long clusterId;
     private final MetadataStore state;
     private final HeartbeatTracker liveness;
-    private final HeartbeatTracker waiting; // for the first regions
-    private final RegionStatsCache news;
-    private final ClusterBootstrap firstRegions;
+    private final HeartbeatTracker waiting; // stores waiting for bootstrap
+    private final RegionStatsCache regionStats;
+    private final ClusterBootstrap bootstrap;
     private final StoreReplacement replacement;
     private final TimestampOracle oracle;
 
@@ -84,23 +84,24 @@ public final class PlacementDriver implements AutoCloseable {
         this.engine = engine;
         this.clusterId = clusterId;
         this.state = state;
-        this.liveness = new HeartbeatTracker(options.nanoClock(), UP_FOR);
-        this.waiting = new HeartbeatTracker(options.nanoClock(), WAITS);
-        this.news = new RegionStatsCache(options.nanoClock(), UP_FOR);
-        this.firstRegions = new ClusterBootstrap(waiting::isUp);
+        this.liveness = new HeartbeatTracker(options.nanoClock(), HEARTBEAT_TIMEOUT);
+        this.waiting = new HeartbeatTracker(options.nanoClock(), BOOTSTRAP_WAIT_TIMEOUT);
+        this.regionStats = new RegionStatsCache(options.nanoClock(), HEARTBEAT_TIMEOUT);
+        this.bootstrap = new ClusterBootstrap(waiting::isUp);
         this.replacement = new StoreReplacement(liveness::isUp);
         this.oracle = oracle;
     }
 
     /**
-     * Opens a placement driver's data folder, or makes a new cluster in it if it is absent or
-     * empty.
+     * Opens the placement driver's data directory. Creates a new cluster if the directory is
+     * missing or empty.
      *
-     * @param onFatal called from any thread, perhaps several times, with what the placement driver
-     *     must not go on after: corruption; the callee ends it. Must not block
-     * @throws io.flaredb.storage.StorageException if the folder is in use, is not a placement
-     *     driver's, or cannot be read or written
-     * @throws IllegalStateException if the folder holds a record that no placement driver wrote
+     * @param onFatal called when corruption is detected, from any thread and possibly more than
+     *     once. It must shut the placement driver down and must not block
+     * @throws io.flaredb.storage.StorageException if the directory is in use, does not belong to a
+     *     placement driver, or cannot be read or written
+     * @throws IllegalStateException if the directory contains an entry that is not placement driver
+     *     metadata
      */
     public static PlacementDriver open(
             Path dataDir, PlacementDriverOptions options, Consumer<Throwable> onFatal) {
@@ -116,36 +117,36 @@ public final class PlacementDriver implements AutoCloseable {
         }
     }
 
-    /** Unsigned, but drawn from the positive longs; never 0. */
+    /** Returns the cluster ID, a random positive number. */
     public long clusterId() {
         return clusterId;
     }
 
-    /** Whether the cluster has its first regions. */
+    /** Returns whether the initial regions have been created. */
     public boolean isBootstrapped() {
         return state.current().isBootstrapped();
     }
 
     /**
-     * Gives out {@code count} timestamps in a row, each greater than all before.
+     * Allocates {@code count} consecutive timestamps that are greater than all previously allocated
+     * ones.
      *
      * @param count 1 to 262,144
-     * @return the first of them
+     * @return the first timestamp
      * @throws IllegalArgumentException if {@code count} is out of range
-     * @throws io.flaredb.pd.tso.TimestampsUnavailableException while the disk stalls or fails
+     * @throws io.flaredb.pd.tso.TimestampsUnavailableException if the disk is stalled or failing
      */
     public long allocateTimestamps(int count) {
         return oracle.allocate(count);
     }
 
     /**
-     * Makes a store known, or known again; the same data folder gets the same id. An empty address
-     * stands for a store that serves in its own process only; one known by another address keeps
-     * that.
+     * Registers a store. Idempotent: the same data directory always receives the same store ID. An
+     * empty address denotes an embedded store, which keeps any address that it registered earlier.
      *
-     * <p>A new store at the address of one that is silent takes its place: leaders are told to
-     * replace the peers there, see {@link #regionHeartbeat}. A replaced store that registers again
-     * keeps those of its peers that are still members.
+     * <p>A new store that registers the address of a store that is down replaces that store. Region
+     * leaders are then instructed to move the affected peers; see {@link #regionHeartbeat}. If the
+     * replaced store registers again, it keeps the peers that have not been moved yet.
      */
     public RegisterStoreResponse registerStore(RegisterStoreRequest request) {
         StoreRegistration registration = StoreRegistration.of(request);
@@ -155,13 +156,13 @@ public final class PlacementDriver implements AutoCloseable {
                                         current,
                                         clusterId,
                                         options.wallClock().millis(),
-                                        liveness::isSilent,
-                                        UP_FOR))
+                                        liveness::isDown,
+                                        HEARTBEAT_TIMEOUT))
                         .storeOf(registration.uuid());
         if (store == null) {
-            throw new AssertionError("registered and not there");
+            throw new AssertionError("store is missing after registration");
         }
-        liveness.heardOf(store.id());
+        liveness.recordHeartbeat(store.id());
         return RegisterStoreResponse.newBuilder()
                 .setClusterId(clusterId)
                 .setStoreId(store.id())
@@ -169,23 +170,25 @@ public final class PlacementDriver implements AutoCloseable {
     }
 
     /**
-     * Gives the cluster its first regions once as many stores as a region has replicas have asked
-     * for the same ones, and says which of the regions are on the store that asks. To be called
-     * again until it is done; whoever asks counts as up, and waits until it is not.
+     * Creates the initial regions once enough stores, one per replica, have requested the same
+     * layout. The response lists the regions on the calling store.
+     *
+     * <p>A store must repeat the call until the response reports that the cluster is bootstrapped.
+     * Each call counts as a heartbeat.
      */
     public BootstrapResponse bootstrap(BootstrapRequest request) {
         requireCluster(request.getClusterId());
-        BootstrapSpec layout = ClusterBootstrap.layoutOf(request);
+        BootstrapSpec spec = ClusterBootstrap.specOf(request);
         long storeId = request.getStoreId();
         requireStore(state.current(), storeId);
-        liveness.heardOf(storeId);
-        waiting.heardOf(storeId);
+        liveness.recordHeartbeat(storeId);
+        waiting.recordHeartbeat(storeId);
         BootstrapResponse.Builder response = BootstrapResponse.newBuilder();
         ClusterState after =
                 state.change(current -> {
-                    Change change = firstRegions.decide(current, storeId, layout);
+                    Change change = bootstrap.decide(current, storeId, spec);
                     response.setMissingStores(
-                            change.next().isBootstrapped() ? 0 : firstRegions.missing(layout));
+                            change.next().isBootstrapped() ? 0 : bootstrap.missing(spec));
                     return change;
                 });
         return response.setBootstrapped(after.isBootstrapped())
@@ -193,115 +196,128 @@ public final class PlacementDriver implements AutoCloseable {
                 .build();
     }
 
-    /** An id for a new peer: never 0, never given before, nor again after a restart. */
+    /** Allocates a peer ID. IDs are never 0 and are never reused, even after a restart. */
     public long allocatePeerId() {
         ClusterState after =
                 state.change(current -> {
-                    ClusterState next = current.withPeerIdGiven();
+                    ClusterState next = current.withPeerIdAllocated();
                     return new Change(next, List.of(MetadataCodec.nextPeerId(next.nextPeerId())));
                 });
         return after.nextPeerId() - 1;
     }
 
     /**
-     * A store is alive, and how it is.
+     * Records a store's heartbeat and persists its statistics.
      *
-     * <p>A store whose address and place another one took while it was silent is refused, and does
-     * not count as heard of: nobody can reach it, so its peers are to be replaced as if it were
-     * gone. It must register again. So is one that another process has registered since: that one
-     * has a copy of its data, and both would take writes.
+     * <p>The heartbeat is rejected, and does not mark the store as up, in two cases:
      *
-     * @return how far it has said that its log is durable
+     * <ul>
+     *   <li>Another store has taken over its address. The store is unreachable and must register
+     *       again.
+     *   <li>Another process has since registered the same store. That process has a copy of the
+     *       data directory, and both would accept writes.
+     * </ul>
+     *
+     * @return the highest durable log position that the store has reported
      */
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
-        hear(request);
+        markStoreUp(request);
         ClusterState after =
                 state.change(current -> {
-                    StoreRecord heard =
-                            requireInPlace(current, request.getStoreId())
-                                    .heard(request.getStats(), options.wallClock().millis());
+                    StoreRecord updated =
+                            requireActive(current, request.getStoreId())
+                                    .withHeartbeat(
+                                            request.getStats(), options.wallClock().millis());
                     return new Change(
-                            current.withStore(heard), List.of(MetadataCodec.store(heard)));
+                            current.withStore(updated), List.of(MetadataCodec.store(updated)));
                 });
         StoreStats stats = requireStore(after, request.getStoreId()).stats();
         return StoreHeartbeatResponse.newBuilder().setLogPosition(stats.getLogPosition()).build();
     }
 
     /**
-     * The part of {@link #storeHeartbeat} that waits for nothing: the store is alive, even if that
-     * cannot be written down, or not soon. Refuses what that refuses.
+     * Validates a heartbeat and marks the store as up. This is the non-blocking part of {@link
+     * #storeHeartbeat}: it succeeds even if the disk is stalled or failing.
      */
-    public void hear(StoreHeartbeatRequest request) {
+    public void markStoreUp(StoreHeartbeatRequest request) {
         requireCluster(request.getClusterId());
-        StoreRecord store = requireInPlace(state.current(), request.getStoreId());
-        requireAt(store, StoreRegistration.canonical(request.getAddress()));
-        requireRun(store, request.getIncarnation());
-        liveness.heardOf(request.getStoreId());
+        StoreRecord store = requireActive(state.current(), request.getStoreId());
+        requireAddress(store, StoreRegistration.canonical(request.getAddress()));
+        requireIncarnation(store, request.getIncarnation());
+        liveness.recordHeartbeat(request.getStoreId());
     }
 
     /**
-     * How a region is, from its leader; an old leader's is ignored.
+     * Records a heartbeat from a region's leader. Information from a stale term or epoch is
+     * ignored.
      *
-     * @return a peer to replace, if there is one on a store whose place another has taken. Said
-     *     again with each heartbeat, each time with another peer id to add, until it is done
+     * @return an instruction to replace a peer, if the region has one on a replaced store. It is
+     *     repeated in each response, with a new peer ID each time, until the replacement is
+     *     complete
      */
     public RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
         requireCluster(request.getClusterId());
-        RegionHeartbeatHandler report = new RegionHeartbeatHandler(request);
-        ClusterState after = state.change(report::decide);
-        RegionRoute route = after.known(request.getRegion());
+        RegionHeartbeatHandler handler = new RegionHeartbeatHandler(request);
+        ClusterState after = state.change(handler::decide);
+        RegionRoute route = after.findRoute(request.getRegion());
         if (route == null) {
-            throw new AssertionError("reported and not there");
+            throw new AssertionError("region is missing after its heartbeat");
         }
-        if (report.isOfLeader(route)) {
-            news.heard(request);
+        if (handler.isFromLeader(route)) {
+            regionStats.update(request);
         }
-        if (!report.isCurrent(route)) {
+        if (!handler.isCurrent(route)) {
             return RegionHeartbeatResponse.getDefaultInstance();
         }
         return replacement
-                .advise(after, route)
+                .nextMove(after, route)
                 .map(this::replace)
                 .orElseGet(RegionHeartbeatResponse::getDefaultInstance);
     }
 
-    private RegionHeartbeatResponse replace(StoreReplacement.Advice advice) {
-        ReplacePeer.Builder replace = ReplacePeer.newBuilder().setRemove(advice.remove());
-        Long addOn = advice.addOn();
+    private RegionHeartbeatResponse replace(StoreReplacement.PeerMove move) {
+        ReplacePeer.Builder replace = ReplacePeer.newBuilder().setRemove(move.remove());
+        Long addOn = move.addOn();
         if (addOn != null) {
             replace.setAdd(Peer.newBuilder().setId(allocatePeerId()).setStoreId(addOn));
         }
         return RegionHeartbeatResponse.newBuilder().setReplace(replace).build();
     }
 
-    /** The region that holds a key and its peers' stores; empty: there is none yet. */
+    /**
+     * Returns the region that contains the key, with the addresses of its stores, or empty if there
+     * is none.
+     */
     public Optional<RegionRoute> route(Bytes key) {
         ClusterState current = state.current();
-        return Optional.ofNullable(current.regionOf(key)).map(found -> full(current, found));
+        return Optional.ofNullable(current.regionOf(key)).map(found -> withDetails(current, found));
     }
 
     /**
-     * The regions that share keys with a range, in key order, at one moment.
+     * Returns the regions that overlap the range, in key order, from a consistent snapshot.
      *
-     * @param limit most to return, 1 to {@link #MAX_SCAN_REGIONS}
+     * @param limit the maximum number of regions, 1 to {@link #MAX_SCAN_REGIONS}
      */
     public List<RegionRoute> scanRegions(KeyRange range, int limit) {
         if (limit < 1 || limit > MAX_SCAN_REGIONS) {
             throw new PlacementDriverException.InvalidRequest(
-                    "limit is %s: allowed are 1 to %d"
+                    "limit is %s; it must be between 1 and %d"
                             .formatted(Integer.toUnsignedString(limit), MAX_SCAN_REGIONS));
         }
         ClusterState current = state.current();
-        return current.regionsIn(range).limit(limit).map(found -> full(current, found)).toList();
+        return current.regionsIn(range)
+                .limit(limit)
+                .map(found -> withDetails(current, found))
+                .toList();
     }
 
     /**
-     * Forgets a store that is gone for good. Repeating it changes nothing.
+     * Removes a permanently stopped store from the registry. Idempotent.
      *
-     * <p>Refused with {@link PlacementDriverException.StoreInUse} if it was heard of within ten
-     * seconds, holds a replica, or is to be given those of another, and while a region has no
-     * leader though one of its stores is up; with {@link PlacementDriverException.NotFound} if
-     * there never was one.
+     * @throws PlacementDriverException.StoreInUse if the store has sent a heartbeat within the last
+     *     10 seconds, holds a replica, or replaces another store; or if any region has no leader
+     *     although one of its stores is up
+     * @throws PlacementDriverException.NotFound if no store ever had this ID
      */
     public void removeStore(long storeId) {
         state.change(current -> {
@@ -310,36 +326,44 @@ public final class PlacementDriver implements AutoCloseable {
             }
             requireStore(current, storeId);
             StoreRemoval.requireUnused(
-                    current, storeId, liveness::isSilent, liveness::isUp, news::isLed);
+                    current, storeId, liveness::isDown, liveness::isUp, regionStats::hasLeader);
             return new Change(
                     current.withoutStore(storeId), List.of(MetadataCodec.removedStore(storeId)));
         });
     }
 
-    /** One store; refused with {@link PlacementDriverException.NotFound} if there is none. */
+    /**
+     * Returns the status of a store.
+     *
+     * @throws PlacementDriverException.NotFound if the store is not registered
+     */
     public StoreStatus store(long storeId) {
         return status(requireStore(state.current(), storeId));
     }
 
-    /** All stores in the order of their ids. */
+    /** Returns the status of all stores, ordered by ID. */
     public List<StoreStatus> stores() {
         return state.current().stores().values().stream().map(this::status).toList();
     }
 
-    /** Refuses a request that is for another cluster. */
-    public void requireCluster(long named) {
-        if (named != clusterId) {
+    /**
+     * Checks the cluster ID of a request.
+     *
+     * @throws PlacementDriverException.WrongCluster if it is not this cluster's ID
+     */
+    public void requireCluster(long requestClusterId) {
+        if (requestClusterId != clusterId) {
             throw new PlacementDriverException.WrongCluster(
                     "the request is for cluster %s, this placement driver serves cluster %s"
                             .formatted(
-                                    Long.toUnsignedString(named),
+                                    Long.toUnsignedString(requestClusterId),
                                     Long.toUnsignedString(clusterId)));
         }
     }
 
     /**
-     * Gives out nothing more, waits for changes under way, and closes the data folder. A second
-     * time does nothing.
+     * Stops allocating timestamps, waits for in-flight changes, and closes the data directory.
+     * Idempotent.
      */
     @Override
     public void close() {
@@ -368,47 +392,50 @@ public final class PlacementDriver implements AutoCloseable {
         return store;
     }
 
-    private static StoreRecord requireInPlace(ClusterState state, long id) {
+    private static StoreRecord requireActive(ClusterState state, long id) {
         if (state.wasRemoved(id)) {
             throw new PlacementDriverException.AddressTaken(
-                    "store %s was removed: its data folder can be used no more"
+                    "store %s was removed; its data directory cannot be used again"
                             .formatted(Long.toUnsignedString(id)));
         }
         StoreRecord store = requireStore(state, id);
-        StoreRecord by = state.stores().get(store.replacedBy());
-        if (by != null) {
+        StoreRecord successor = state.stores().get(store.replacedBy());
+        if (successor != null) {
             throw new PlacementDriverException.AddressTaken(
-                    "store %s was silent, and store %s has taken its address%s and its place: start"
+                    "store %s missed its heartbeats and was replaced by store %s%s"
                                     .formatted(
                                             Long.toUnsignedString(id),
-                                            Long.toUnsignedString(by.id()),
-                                            by.address().isEmpty() ? "" : " " + by.address())
-                            + " it again at another address, or not at all");
+                                            Long.toUnsignedString(successor.id()),
+                                            successor.address().isEmpty()
+                                                    ? ""
+                                                    : " at " + successor.address())
+                            + "; restart it at a different address or decommission it");
         }
         return store;
     }
 
-    private static void requireAt(StoreRecord store, String address) {
+    private static void requireAddress(StoreRecord store, String address) {
         if (address.isEmpty() || address.equals(store.address())) {
             return;
         }
         throw new PlacementDriverException.AddressTaken(
-                "store %s is known at %s, not at %s any more: %s"
+                "store %s is now registered at %s, not at %s: %s"
                         .formatted(
                                 Long.toUnsignedString(store.id()),
                                 store.address().isEmpty() ? "no address" : store.address(),
                                 address,
                                 store.address().isEmpty()
-                                        ? "another store has taken that while this one was silent,"
-                                                + " so start it again at another"
-                                        : COPIED));
+                                        ? "another store took over the address while this"
+                                                + " store was down; restart this store at a"
+                                                + " different address"
+                                        : DUPLICATE_STORE_HINT));
     }
 
-    private static void requireRun(StoreRecord store, long run) {
-        if (store.run() != 0 && run != 0 && store.run() != run) {
+    private static void requireIncarnation(StoreRecord store, long incarnation) {
+        if (store.incarnation() != 0 && incarnation != 0 && store.incarnation() != incarnation) {
             throw new PlacementDriverException.AddressTaken(
-                    "store %s runs in another process too: %s"
-                            .formatted(Long.toUnsignedString(store.id()), COPIED));
+                    "store %s is also running in another process: %s"
+                            .formatted(Long.toUnsignedString(store.id()), DUPLICATE_STORE_HINT));
         }
     }
 
@@ -420,25 +447,25 @@ public final class PlacementDriver implements AutoCloseable {
                                 liveness.isUp(store.id())
                                         ? StoreState.STORE_STATE_UP
                                         : StoreState.STORE_STATE_DISCONNECTED)
-                        .setLastHeartbeatMs(store.lastHeardMillis())
+                        .setLastHeartbeatMs(store.lastHeartbeatMillis())
                         .setReplacedBy(store.replacedBy())
-                        .setIncarnation(store.run());
-        if (store.hasToldStats()) {
+                        .setIncarnation(store.incarnation());
+        if (store.hasStats()) {
             status.setStats(store.stats());
         }
         return status.build();
     }
 
-    /** As clients are told of it. */
-    private RegionRoute full(ClusterState state, RegionRoute route) {
-        RegionRoute.Builder full = route.toBuilder();
-        news.addTo(full);
+    /** Adds the region's statistics and store addresses to a stored route. */
+    private RegionRoute withDetails(ClusterState state, RegionRoute route) {
+        RegionRoute.Builder builder = route.toBuilder();
+        regionStats.addTo(builder);
         for (Peer peer : route.getRegion().getPeersList()) {
             StoreRecord store = state.stores().get(peer.getStoreId());
             if (store != null) {
-                full.addStores(store.descriptor());
+                builder.addStores(store.descriptor());
             }
         }
-        return full.build();
+        return builder.build();
     }
 }

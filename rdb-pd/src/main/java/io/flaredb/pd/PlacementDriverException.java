@@ -2,7 +2,10 @@ package io.flaredb.pd;
 
 import org.jspecify.annotations.Nullable;
 
-/** What the placement driver answers instead of doing what it was asked; one line for a person. */
+/**
+ * Thrown when the placement driver rejects a request. The message is a single line for the
+ * operator.
+ */
 public abstract sealed class PlacementDriverException extends RuntimeException {
     private static final long serialVersionUID = 1L;
 
@@ -10,7 +13,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         super(message, cause);
     }
 
-    /** The request can never be granted as it is. */
+    /** The request is invalid; retrying it cannot succeed. */
     public static final class InvalidRequest extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
@@ -19,7 +22,10 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         }
     }
 
-    /** The request, or the data folder behind it, is of another cluster or of another past. */
+    /**
+     * The request or the store's data directory belongs to another cluster, or contradicts this
+     * cluster's history.
+     */
     public static final class WrongCluster extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
@@ -28,18 +34,18 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         }
     }
 
-    /** The stores of a new cluster do not agree on its first regions. */
-    public static final class OtherFirstRegions extends PlacementDriverException {
+    /** The stores of a new cluster requested different initial regions. */
+    public static final class BootstrapMismatch extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
-        OtherFirstRegions(String message) {
+        BootstrapMismatch(String message) {
             super(message, null);
         }
     }
 
     /**
-     * The address is registered to a store with other data that is not known to be gone; or the
-     * store itself has lost its place, or was removed.
+     * The address is registered to another store that may still be running, or the calling store
+     * has been replaced or removed.
      */
     public static final class AddressTaken extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
@@ -49,7 +55,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         }
     }
 
-    /** The store is not gone, or not without being missed. */
+    /** The store cannot be removed because it may still be running or is still needed. */
     public static final class StoreInUse extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
@@ -58,7 +64,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         }
     }
 
-    /** There is no such store or region. */
+    /** The store or region does not exist. */
     public static final class NotFound extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
@@ -68,8 +74,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
     }
 
     /**
-     * The change could not be made durable; whether it was is unknown. Every change may be asked
-     * for again: what is done already is not done twice.
+     * The change could not be written, and its outcome is unknown. Every request is safe to retry.
      */
     public static final class Unavailable extends PlacementDriverException {
         private static final long serialVersionUID = 1L;

@@ -4,13 +4,13 @@ import io.flaredb.pd.tso.WallClock;
 import java.util.function.LongSupplier;
 
 /**
- * What a placement driver tells the time by.
+ * The clocks that a placement driver uses.
  *
- * @param wallClock for timestamps and for telling people when a store was heard of
- * @param nanoClock only ever goes forward; for how long ago something was
+ * @param wallClock the source of timestamps and of the heartbeat times shown to operators
+ * @param nanoClock a monotonic clock in nanoseconds, for timeouts
  */
 public record PlacementDriverOptions(WallClock wallClock, LongSupplier nanoClock) {
-    /** The machine's clocks. */
+    /** Returns options that use the system clocks. */
     public static PlacementDriverOptions defaults() {
         return new PlacementDriverOptions(WallClock.SYSTEM, System::nanoTime);
     }

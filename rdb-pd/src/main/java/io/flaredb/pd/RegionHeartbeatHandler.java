@@ -10,32 +10,32 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * What a region's leader says of it, checked and decided on: a newer descriptor, leader or term is
- * made durable. For the rest see {@link RegionStatsCache}.
+ * Validates a region heartbeat and decides which metadata to persist: a newer region descriptor,
+ * leader or term. Statistics go to {@link RegionStatsCache} instead.
  *
- * <p>Descriptors follow the epoch, leaders the term, one apart from the other: a new leader may not
- * have applied yet what the one before it reported last, and a report may come late. What is older
- * than what is known is ignored.
+ * <p>The descriptor is ordered by epoch and the leader by term, independently of each other. A new
+ * leader may not yet have applied the descriptor that its predecessor reported, and heartbeats can
+ * be delayed. Stale information is ignored.
  */
 final class RegionHeartbeatHandler {
-    private final RegionHeartbeatRequest report;
+    private final RegionHeartbeatRequest heartbeat;
 
-    RegionHeartbeatHandler(RegionHeartbeatRequest report) {
-        this.report = report;
+    RegionHeartbeatHandler(RegionHeartbeatRequest heartbeat) {
+        this.heartbeat = heartbeat;
     }
 
     Change decide(ClusterState state) {
-        Region region = report.getRegion();
-        RegionRoute known = state.known(region);
+        Region region = heartbeat.getRegion();
+        RegionRoute known = state.findRoute(region);
         if (known == null) {
             throw new PlacementDriverException.NotFound(
-                    "no " + RegionValidator.name(region) + " is known");
+                    RegionValidator.name(region) + " does not exist");
         }
-        if (!region.getPeersList().contains(report.getLeader())) {
+        if (!region.getPeersList().contains(heartbeat.getLeader())) {
             throw RegionValidator.invalid(region, "its leader is not one of its peers");
         }
         RegionRoute route = withLeader(withRegion(known, state));
-        if (route.equals(known)) { // as nearly always: nothing is copied then
+        if (route.equals(known)) { // The common case; avoids copying the state.
             return new Change(state, List.of());
         }
         ClusterState next = state.withRegion(route);
@@ -47,23 +47,27 @@ final class RegionHeartbeatHandler {
         return new Change(next, records);
     }
 
-    /** Whether it comes from whoever leads the region, as far as is known after it. */
-    boolean isOfLeader(RegionRoute route) {
-        return route.getTerm() == report.getTerm() && route.getLeader().equals(report.getLeader());
+    /** Returns whether the heartbeat came from the leader in the updated route. */
+    boolean isFromLeader(RegionRoute route) {
+        return route.getTerm() == heartbeat.getTerm()
+                && route.getLeader().equals(heartbeat.getLeader());
     }
 
-    /** Whether what is known after the report is what it says. */
+    /**
+     * Returns whether the heartbeat matches both the leader and the descriptor in the updated
+     * route.
+     */
     boolean isCurrent(RegionRoute route) {
-        return isOfLeader(route) && route.getRegion().equals(report.getRegion());
+        return isFromLeader(route) && route.getRegion().equals(heartbeat.getRegion());
     }
 
     private RegionRoute withRegion(RegionRoute known, ClusterState state) {
-        Region region = report.getRegion();
-        RegionEpoch before = known.getRegion().getEpoch();
-        if (isBehind(region.getEpoch(), before)) {
+        Region region = heartbeat.getRegion();
+        RegionEpoch knownEpoch = known.getRegion().getEpoch();
+        if (isStale(region.getEpoch(), knownEpoch)) {
             return known;
         }
-        if (region.getEpoch().equals(before)) {
+        if (region.getEpoch().equals(knownEpoch)) {
             checkSame(region, known.getRegion());
             return known;
         }
@@ -77,14 +81,17 @@ final class RegionHeartbeatHandler {
     }
 
     private RegionRoute withLeader(RegionRoute known) {
-        if (Long.compareUnsigned(report.getTerm(), known.getTerm()) < 0
-                || !known.getRegion().getPeersList().contains(report.getLeader())) {
+        if (Long.compareUnsigned(heartbeat.getTerm(), known.getTerm()) < 0
+                || !known.getRegion().getPeersList().contains(heartbeat.getLeader())) {
             return known;
         }
-        return known.toBuilder().setLeader(report.getLeader()).setTerm(report.getTerm()).build();
+        return known.toBuilder()
+                .setLeader(heartbeat.getLeader())
+                .setTerm(heartbeat.getTerm())
+                .build();
     }
 
-    private static boolean isBehind(RegionEpoch epoch, RegionEpoch known) {
+    private static boolean isStale(RegionEpoch epoch, RegionEpoch known) {
         return Long.compareUnsigned(epoch.getVersion(), known.getVersion()) < 0
                 || Long.compareUnsigned(epoch.getConfVersion(), known.getConfVersion()) < 0;
     }
@@ -92,11 +99,11 @@ final class RegionHeartbeatHandler {
     private static void checkSame(Region region, Region known) {
         if (!region.equals(known)) {
             throw RegionValidator.invalid(
-                    region, "another descriptor is known under the same epoch");
+                    region, "the descriptor differs from the stored one but has the same epoch");
         }
     }
 
-    /** Two routes for one key would send its writers to two places. */
+    /** Overlapping regions would route writes for one key to two Raft groups. */
     private static void checkNoOverlap(Region region, ClusterState state) {
         state.regionsIn(ClusterState.rangeOf(region))
                 .filter(other -> other.getRegion().getId() != region.getId())

@@ -8,36 +8,39 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
 
 /**
- * What leaders tell of their regions that is not durable, since it changes with every heartbeat and
- * the next one brings it again. Thread-safe.
+ * Caches the statistics from each region's latest heartbeat. They are not persisted, because they
+ * change constantly and the next heartbeat restores them. Thread-safe.
  */
 final class RegionStatsCache {
-    private final Map<Long, RegionHeartbeatRequest> last = new ConcurrentHashMap<>(); // by region
-    private final HeartbeatTracker led; // of regions
+    // by region ID
+    private final Map<Long, RegionHeartbeatRequest> latest = new ConcurrentHashMap<>();
+    private final HeartbeatTracker leaders; // keyed by region ID instead of store ID
 
     /**
-     * @param limit how long a region counts as led after a heartbeat
+     * Creates an empty cache.
+     *
+     * @param timeout how long after a heartbeat a region is considered to have a leader
      */
-    RegionStatsCache(LongSupplier nanoClock, Duration limit) {
-        led = new HeartbeatTracker(nanoClock, limit);
+    RegionStatsCache(LongSupplier nanoClock, Duration timeout) {
+        leaders = new HeartbeatTracker(nanoClock, timeout);
     }
 
-    /** From whoever leads a region, as far as is known. */
-    void heard(RegionHeartbeatRequest report) {
-        last.put(report.getRegion().getId(), report);
-        led.heardOf(report.getRegion().getId());
+    /** Records a heartbeat from the region's current leader. */
+    void update(RegionHeartbeatRequest heartbeat) {
+        latest.put(heartbeat.getRegion().getId(), heartbeat);
+        leaders.recordHeartbeat(heartbeat.getRegion().getId());
     }
 
-    /** Whether the region's leader was heard of lately. */
-    boolean isLed(long regionId) {
-        return led.isUp(regionId);
+    /** Returns whether the region's leader has sent a heartbeat within the timeout. */
+    boolean hasLeader(long regionId) {
+        return leaders.isUp(regionId);
     }
 
     void addTo(RegionRoute.Builder route) {
-        RegionHeartbeatRequest report = last.get(route.getRegion().getId());
-        if (report != null) {
-            route.setAppliedIndex(report.getAppliedIndex())
-                    .setApproximateSizeBytes(report.getApproximateSizeBytes());
+        RegionHeartbeatRequest heartbeat = latest.get(route.getRegion().getId());
+        if (heartbeat != null) {
+            route.setAppliedIndex(heartbeat.getAppliedIndex())
+                    .setApproximateSizeBytes(heartbeat.getApproximateSizeBytes());
         }
     }
 }

@@ -6,30 +6,32 @@ import io.flaredb.proto.meta.Region;
 import java.util.HashSet;
 import java.util.Set;
 
-/** Whether a region's descriptor makes sense by itself. */
+/** Validates a region descriptor that a leader has reported. */
 final class RegionValidator {
     private static final int MAX_PEERS = 100;
 
     /**
-     * How far an id may be above those that are known: a few of those given out may have been
-     * forgotten with a folder, but after an id near the last there could be no new ones.
+     * How far a peer ID may exceed the allocated IDs. Some slack is needed because allocations can
+     * be lost with a data directory. The limit prevents a huge ID from exhausting the ID space.
      */
     private static final long MAX_PEER_IDS_AHEAD = 1L << 32;
 
     private RegionValidator() {}
 
     /**
-     * @throws PlacementDriverException.InvalidRequest if it does not
+     * Checks the region's ID, key range, epoch and peers.
+     *
+     * @throws PlacementDriverException.InvalidRequest if the descriptor is invalid
      */
     static void check(Region region, ClusterState state) {
         if (region.getId() == 0) {
-            throw invalid(region, "ids begin at 1");
+            throw invalid(region, "id must be at least 1");
         }
         if (region.getStartKey().size() > SizeLimits.MAX_KEY_BYTES
                 || region.getEndKey().size() > SizeLimits.MAX_KEY_BYTES) {
             throw invalid(
                     region,
-                    "start_key and end_key have at most " + SizeLimits.MAX_KEY_BYTES + " bytes");
+                    "start_key and end_key must be at most " + SizeLimits.MAX_KEY_BYTES + " bytes");
         }
         if (ClusterState.rangeOf(region).isEmpty()) {
             throw invalid(region, "start_key must be below end_key");
@@ -38,19 +40,23 @@ final class RegionValidator {
             throw invalid(region, "epoch is missing");
         }
         if (region.getPeersCount() == 0 || region.getPeersCount() > MAX_PEERS) {
-            throw invalid(region, region.getPeersCount() + " peers: allowed are 1 to " + MAX_PEERS);
+            throw invalid(
+                    region,
+                    region.getPeersCount()
+                            + " peers; the count must be between 1 and "
+                            + MAX_PEERS);
         }
         Set<Long> ids = new HashSet<>();
         Set<Long> stores = new HashSet<>();
-        long tooHigh = state.nextPeerId() + MAX_PEER_IDS_AHEAD;
+        long idLimit = state.nextPeerId() + MAX_PEER_IDS_AHEAD;
         for (Peer peer : region.getPeersList()) {
-            if (peer.getId() == 0 || Long.compareUnsigned(peer.getId(), tooHigh) >= 0) {
+            if (peer.getId() == 0 || Long.compareUnsigned(peer.getId(), idLimit) >= 0) {
                 throw invalid(
                         region,
-                        "a peer has id %s: allowed are 1 to %s"
+                        "peer id is %s; it must be between 1 and %s"
                                 .formatted(
                                         Long.toUnsignedString(peer.getId()),
-                                        Long.toUnsignedString(tooHigh - 1)));
+                                        Long.toUnsignedString(idLimit - 1)));
             }
             if (!ids.add(peer.getId())) {
                 throw invalid(region, "two peers have id " + Long.toUnsignedString(peer.getId()));
@@ -69,8 +75,8 @@ final class RegionValidator {
         }
     }
 
-    static PlacementDriverException.InvalidRequest invalid(Region region, String why) {
-        return new PlacementDriverException.InvalidRequest(name(region) + ": " + why);
+    static PlacementDriverException.InvalidRequest invalid(Region region, String reason) {
+        return new PlacementDriverException.InvalidRequest(name(region) + ": " + reason);
     }
 
     static String name(Region region) {

@@ -5,63 +5,75 @@ import io.flaredb.proto.pd.StoreStats;
 import java.util.UUID;
 
 /**
- * A registered store.
+ * The persisted metadata of a registered store.
  *
- * @param id unsigned, never 0, never reused
- * @param uuid of its data folder
- * @param address where it serves, "host:port"; empty: in its own process only, or another store
- *     serves there now
- * @param lastHeardMillis since 1970, by this placement driver's clock
- * @param stats as of the last heartbeat
- * @param replacedBy the store that is given this one's peers; 0: none
- * @param run the process that registered it last; 0: not told
+ * @param id the store ID; unsigned, never 0 and never reused
+ * @param uuid the UUID of the store's data directory
+ * @param address "host:port"; empty if the store is embedded or another store has taken over the
+ *     address
+ * @param lastHeartbeatMillis the time of the last heartbeat on the placement driver's clock, in
+ *     epoch milliseconds
+ * @param stats the statistics from the last heartbeat
+ * @param replacedBy the ID of the store that receives this store's peers, or 0
+ * @param incarnation identifies the process that registered last, or 0 if not reported
  */
 record StoreRecord(
         long id,
         UUID uuid,
         String address,
-        long lastHeardMillis,
+        long lastHeartbeatMillis,
         StoreStats stats,
         long replacedBy,
-        long run) {
+        long incarnation) {
 
-    /** A new one. */
-    StoreRecord(long id, UUID uuid, String address, long lastHeardMillis) {
-        this(id, uuid, address, lastHeardMillis, StoreStats.getDefaultInstance(), 0, 0);
+    /** Creates the record of a new store. */
+    StoreRecord(long id, UUID uuid, String address, long lastHeartbeatMillis) {
+        this(id, uuid, address, lastHeartbeatMillis, StoreStats.getDefaultInstance(), 0, 0);
     }
 
     /**
-     * It is here, with the data it had: there is nothing to replace.
+     * Returns the record after a registration. The store has its data, so any pending replacement
+     * is cancelled.
      *
-     * @param logPosition less than before if it was accepted that something is lost; 0: not told
+     * @param logPosition the reported log position, or 0 if not reported; it decreases only when
+     *     data loss was allowed
      */
-    StoreRecord registered(String newAddress, long nowMillis, long newRun, long logPosition) {
+    StoreRecord registered(
+            String newAddress, long nowMillis, long newIncarnation, long logPosition) {
         StoreStats known =
                 logPosition == 0 ? stats : stats.toBuilder().setLogPosition(logPosition).build();
-        return new StoreRecord(id, uuid, newAddress, nowMillis, known, 0, newRun);
+        return new StoreRecord(id, uuid, newAddress, nowMillis, known, 0, newIncarnation);
     }
 
-    /** Whether there was a heartbeat: how far the log goes is known before. */
-    boolean hasToldStats() {
+    /**
+     * Returns whether a heartbeat has reported statistics. Registration sets only the log position.
+     */
+    boolean hasStats() {
         return !stats.toBuilder()
                 .clearLogPosition()
                 .build()
                 .equals(StoreStats.getDefaultInstance());
     }
 
-    /** A heartbeat may come late: the log is as long as any has said. */
-    StoreRecord heard(StoreStats newStats, long nowMillis) {
+    /**
+     * Returns the record after a heartbeat. The log position never decreases, because heartbeats
+     * can be reordered.
+     */
+    StoreRecord withHeartbeat(StoreStats newStats, long nowMillis) {
         long known = stats.getLogPosition();
         StoreStats next =
                 Long.compareUnsigned(newStats.getLogPosition(), known) < 0
                         ? newStats.toBuilder().setLogPosition(known).build()
                         : newStats;
-        return new StoreRecord(id, uuid, address, nowMillis, next, replacedBy, run);
+        return new StoreRecord(id, uuid, address, nowMillis, next, replacedBy, incarnation);
     }
 
-    /** Another store serves at its address now, and keeps what this one held or not. */
+    /**
+     * Returns the record after another store has taken over the address and, optionally, the peers.
+     */
     StoreRecord displaced(long newReplacedBy) {
-        return new StoreRecord(id, uuid, "", lastHeardMillis, stats, newReplacedBy, run);
+        return new StoreRecord(
+                id, uuid, "", lastHeartbeatMillis, stats, newReplacedBy, incarnation);
     }
 
     Store descriptor() {

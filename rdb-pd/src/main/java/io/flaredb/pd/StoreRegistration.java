@@ -19,31 +19,34 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A store that makes itself known, checked and decided on. The same data folder gets the same store
- * id however often it asks; an id is durable before it is told, so none is given twice.
+ * A validated store registration request, and the rules for accepting it.
  *
- * <p>An address belongs to one store. From one that is silent another may take it:
+ * <p>A data directory always receives the same store ID. An ID is persisted before it is returned,
+ * so no ID is allocated twice.
+ *
+ * <p>Each address belongs to one store. Another store can take it over only while the owner is
+ * down:
  *
  * <ul>
- *   <li>A store that is new takes the place of the old one too: its server was started with an
- *       empty data folder. The regions' peers on the old store are to be replaced, see {@link
- *       StoreReplacement}; it is refused where a region cannot do without the old one.
- *   <li>A store that is known has moved there. It takes the address only: both have data, and the
- *       old one may come back elsewhere. Unless that one had taken its place: the server was
- *       started with an empty folder for a moment only, and the peers are to come back.
+ *   <li>A new store, that is, a server started with an empty data directory, also replaces the
+ *       owner and receives its peers; see {@link StoreReplacement}. The registration is rejected if
+ *       a region has no quorum without the owner.
+ *   <li>An existing store takes over only the address, because the owner may return elsewhere with
+ *       its data. The exception is an owner that had replaced the registering store, typically
+ *       after a temporary start with an empty directory. In that case the peers move back.
  * </ul>
  *
- * <p>A replaced store that registers again, under whatever address, is replaced no more: its data
- * folder is back, and with it the votes of its peers, so those that are still members of their
- * regions are as good as any. Peers that were replaced by then stay so; where the new peer is there
- * and the old one not gone yet, the region keeps both.
+ * <p>When a replaced store registers again, at any address, its replacement is cancelled. Its data
+ * directory still holds its peers' votes, so peers that are still members remain valid. Completed
+ * peer moves are not undone. If a new peer has been added and the old one not yet removed, the
+ * region keeps both.
  *
- * @param clusterId what the store's data folder says, 0: nothing yet
- * @param storeId likewise
- * @param address canonical; empty: serves in its own process only
- * @param logPosition how far the store's log goes, 0: not told
- * @param acceptsLoss whether to register it although it went further once
- * @param run the process that runs it, 0: not told
+ * @param clusterId the cluster ID in the store's data directory, or 0 on first registration
+ * @param storeId the store ID in the store's data directory, or 0 on first registration
+ * @param address the canonical address; empty for an embedded store
+ * @param logPosition the store's durable log position, or 0 if not reported
+ * @param allowDataLoss whether to accept a log position below one that the store reported earlier
+ * @param incarnation identifies the store's process, or 0 if not reported
  */
 record StoreRegistration(
         UUID uuid,
@@ -51,15 +54,15 @@ record StoreRegistration(
         long storeId,
         String address,
         long logPosition,
-        boolean acceptsLoss,
-        long run) {
+        boolean allowDataLoss,
+        long incarnation) {
     private static final Logger LOG = LoggerFactory.getLogger(StoreRegistration.class);
 
-    /** Reads a request that may hold anything. */
+    /** Validates a request. */
     static StoreRegistration of(RegisterStoreRequest request) {
         if (request.getStoreUuid().size() != UuidBytes.LENGTH) {
             throw new PlacementDriverException.InvalidRequest(
-                    "store_uuid has %d bytes: it must have 16"
+                    "store_uuid is %d bytes; it must be 16"
                             .formatted(request.getStoreUuid().size()));
         }
         return new StoreRegistration(
@@ -73,20 +76,22 @@ record StoreRegistration(
     }
 
     /**
-     * @param isSilent whether a store was not heard of for {@code silence}
+     * Computes the metadata change for this registration, or throws to reject it.
+     *
+     * @param isDown tests whether a store has missed heartbeats for {@code heartbeatTimeout}
      */
     Change decide(
             ClusterState state,
             long ourClusterId,
             long nowMillis,
-            LongPredicate isSilent,
-            Duration silence) {
+            LongPredicate isDown,
+            Duration heartbeatTimeout) {
         StoreRecord known = state.storeOf(uuid);
-        checkBelongs(known, ourClusterId);
-        boolean hasLost = known != null && hasLost(known);
+        checkIdentity(known, ourClusterId);
+        boolean hasLostData = known != null && hasLostData(known);
         StoreRecord owner = otherOwner(state);
-        if (owner != null && !isSilent.test(owner.id())) {
-            throw addressTaken(owner, nowMillis, silence);
+        if (owner != null && !isDown.test(owner.id())) {
+            throw addressTaken(owner, nowMillis, heartbeatTimeout);
         }
         if (owner != null && known == null) {
             checkReplaceable(owner, state);
@@ -97,17 +102,17 @@ record StoreRegistration(
                 known == null
                         ? new StoreRecord(state.nextStoreId(), uuid, address, nowMillis)
                         : known;
-        // Without a network it keeps the address that it will serve at again.
+        // A store that is opened embedded keeps its address for when it runs as a server again.
         StoreRecord store =
                 before.registered(
                         address.isEmpty() ? before.address() : address,
                         nowMillis,
-                        run,
+                        incarnation,
                         logPosition);
         if (owner != null) {
             StoreRecord displaced =
                     owner.displaced(
-                            takesPlace(known, owner, state) ? store.id() : owner.replacedBy());
+                            replacesOwner(known, owner, state) ? store.id() : owner.replacedBy());
             next = next.withStore(displaced);
             records.add(MetadataCodec.store(displaced));
         }
@@ -116,42 +121,46 @@ record StoreRegistration(
         if (known == null) {
             records.add(MetadataCodec.nextStoreId(next.nextStoreId()));
         }
-        if (hasLost) { // the terms that its regions had reached may be gone too
+        if (hasLostData) { // Raft terms may have been rolled back too, so reset the known leaders.
             for (Region region : state.regionsOn(store.id()).toList()) {
-                RegionRoute anyLeader = RegionRoute.newBuilder().setRegion(region).build();
-                next = next.withRegion(anyLeader);
-                records.add(MetadataCodec.region(anyLeader));
+                RegionRoute withoutLeader = RegionRoute.newBuilder().setRegion(region).build();
+                next = next.withRegion(withoutLeader);
+                records.add(MetadataCodec.region(withoutLeader));
             }
         }
         return new Change(next, records);
     }
 
-    /** Whether the store is new, or comes back to the one that was given its peers. */
-    private static boolean takesPlace(
+    /**
+     * Returns whether the registering store is new, or had itself been replaced by the address's
+     * owner.
+     */
+    private static boolean replacesOwner(
             @Nullable StoreRecord known, StoreRecord owner, ClusterState state) {
-        return known == null || owner.equals(StoreReplacement.replacing(state, known.id()));
+        return known == null || owner.equals(StoreReplacement.successorOf(state, known.id()));
     }
 
-    private void checkBelongs(@Nullable StoreRecord known, long ourClusterId) {
+    private void checkIdentity(@Nullable StoreRecord known, long ourClusterId) {
         if (clusterId != 0 && clusterId != ourClusterId) {
             throw new PlacementDriverException.WrongCluster(
-                    "data folder belongs to cluster %s, this placement driver serves cluster %s"
+                    "data directory belongs to cluster %s, but this placement driver serves cluster %s"
                             .formatted(
                                     Long.toUnsignedString(clusterId),
                                     Long.toUnsignedString(ourClusterId)));
         }
         if (known == null && (clusterId != 0 || storeId != 0)) {
             throw new PlacementDriverException.WrongCluster(
-                    "data folder says it is store %s of cluster %s, but this placement driver does"
+                    "data directory belongs to store %s of cluster %s"
                                     .formatted(
                                             Long.toUnsignedString(storeId),
                                             Long.toUnsignedString(ourClusterId))
-                            + " not know it: one of the two data folders was replaced, or the store"
-                            + " removed");
+                            + ", but that store is not registered: it was"
+                            + " removed, or the data directory of the store or"
+                            + " of the placement driver was replaced");
         }
         if (known != null && storeId != 0 && storeId != known.id()) {
             throw new PlacementDriverException.WrongCluster(
-                    "data folder says it is store %s, this placement driver knows it as store %s"
+                    "data directory belongs to store %s, but it is registered as store %s"
                             .formatted(
                                     Long.toUnsignedString(storeId),
                                     Long.toUnsignedString(known.id())));
@@ -159,27 +168,29 @@ record StoreRegistration(
     }
 
     /**
-     * What a store has told of its log was durable. If it is not there any more, gone with it are
-     * votes and answered writes, which the store would make, or let others make, once more.
+     * Detects a rolled-back data directory. A reported log position was durable, so a lower
+     * position means that votes and acknowledged writes are lost. The store could then vote twice
+     * in a term or let committed entries be overwritten.
      *
-     * @return whether that is so, and accepted
+     * @return true if data was lost and the request allows that
      */
-    private boolean hasLost(StoreRecord known) {
+    private boolean hasLostData(StoreRecord known) {
         if (logPosition == 0
                 || Long.compareUnsigned(logPosition, known.stats().getLogPosition()) >= 0) {
             return false;
         }
         String lost =
-                "data folder of store %s lacks what the store has confirmed: it was restored from an"
+                "data directory of store %s has lost acknowledged writes"
                                 .formatted(Long.toUnsignedString(known.id()))
-                        + " older copy, or its disk has lost what it had synced";
-        if (!acceptsLoss) {
+                        + ": it was restored from an older copy, or its disk lost synced data";
+        if (!allowDataLoss) {
             throw new PlacementDriverException.WrongCluster(
                     lost
-                            + ". Start with an empty folder, and the store gets what other stores"
-                            + " have; or, if none has, with --unsafe-allow-data-loss");
+                            + ". Start with an empty data directory to recover"
+                            + " from other replicas. If there are none, start"
+                            + " with --unsafe-allow-data-loss");
         }
-        LOG.warn("{}; it is accepted all the same", lost);
+        LOG.warn("{}; registering the store because data loss is allowed", lost);
         return true;
     }
 
@@ -188,19 +199,23 @@ record StoreRegistration(
         return owner == null || owner.uuid().equals(uuid) ? null : owner;
     }
 
-    /** A region without a majority has no leader, which alone could give the new store anything. */
+    /**
+     * A region without a quorum cannot elect a leader, so it could never add a replica on the new
+     * store.
+     */
     private void checkReplaceable(StoreRecord owner, ClusterState state) {
         state.regionsIn(KeyRange.ALL)
                 .map(RegionRoute::getRegion)
-                .filter(region -> needs(region, owner, state))
+                .filter(region -> lacksQuorumWithout(region, owner, state))
                 .findFirst()
                 .ifPresent(region -> {
                     throw new PlacementDriverException.WrongCluster(
-                            ("address %s is that of store %s, without which region %s has no"
-                                            + " majority: start with that store's data folder. If it"
-                                            + " is lost, serve at another address, for the sake of"
-                                            + " the other regions; what is left of this one can be"
-                                            + " read with --stale")
+                            ("address %s is registered to store %s, and region"
+                                            + " %s has no quorum without that store: start with"
+                                            + " its data directory. If the directory is lost,"
+                                            + " use a different address so that the other"
+                                            + " regions can recover; the remaining data of this"
+                                            + " region can be read with --stale")
                                     .formatted(
                                             address,
                                             Long.toUnsignedString(owner.id()),
@@ -208,7 +223,8 @@ record StoreRegistration(
                 });
     }
 
-    private static boolean needs(Region region, StoreRecord owner, ClusterState state) {
+    private static boolean lacksQuorumWithout(
+            Region region, StoreRecord owner, ClusterState state) {
         List<Long> stores = region.getPeersList().stream().map(Peer::getStoreId).toList();
         long others =
                 stores.stream()
@@ -223,20 +239,21 @@ record StoreRegistration(
     }
 
     private PlacementDriverException addressTaken(
-            StoreRecord owner, long nowMillis, Duration silence) {
+            StoreRecord owner, long nowMillis, Duration heartbeatTimeout) {
         return new PlacementDriverException.AddressTaken(
-                ("address %s is registered to store %s, which has other data and was heard of %.1f"
-                                + " s ago: start with that store's data folder, or serve at another"
-                                + " address, or, if its data is lost, try again once it has not"
-                                + " been heard of for %d s")
+                ("address %s is registered to store %s, which has a different"
+                                + " data directory and sent a heartbeat %.1f s ago: start with"
+                                + " that store's data directory or use a different address. If"
+                                + " its data is lost, retry after it has missed heartbeats for"
+                                + " %d s")
                         .formatted(
                                 address,
                                 Long.toUnsignedString(owner.id()),
-                                Math.max(0, nowMillis - owner.lastHeardMillis()) / 1e3,
-                                silence.toSeconds()));
+                                Math.max(0, nowMillis - owner.lastHeartbeatMillis()) / 1e3,
+                                heartbeatTimeout.toSeconds()));
     }
 
-    /** The one way to write an address. */
+    /** Validates an address and returns its canonical form. */
     static String canonical(String address) {
         if (address.isEmpty()) {
             return address;
@@ -249,7 +266,9 @@ record StoreRegistration(
         }
         if (parsed.port() == 0) {
             throw new PlacementDriverException.InvalidRequest(
-                    "address \"" + address + "\" has port 0: a store registers its real port");
+                    "address \""
+                            + address
+                            + "\" has port 0; a store must register the port that it listens on");
         }
         return parsed.toString();
     }

@@ -4,35 +4,39 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRoute;
 import java.util.function.LongPredicate;
 
-/** Whether a store can be forgotten. */
+/** Checks whether a store can be removed from the registry safely. */
 final class StoreRemoval {
     private StoreRemoval() {}
 
     /**
-     * @param isSilent whether a store was not heard of for long
-     * @param isUp whether a store was heard of lately
-     * @param isLed whether a region's leader was
-     * @throws PlacementDriverException.StoreInUse saying what is to be done first
+     * Checks that the store is down and that no region depends on it.
+     *
+     * @param isDown tests whether a store has missed heartbeats for the entire timeout
+     * @param isUp tests whether a store has sent a heartbeat recently
+     * @param hasLeader tests whether a region's leader has sent a heartbeat recently
+     * @throws PlacementDriverException.StoreInUse if the store cannot be removed; the message says
+     *     what to do first
      */
     static void requireUnused(
             ClusterState state,
             long storeId,
-            LongPredicate isSilent,
+            LongPredicate isDown,
             LongPredicate isUp,
-            LongPredicate isLed) {
+            LongPredicate hasLeader) {
         String name = "store " + Long.toUnsignedString(storeId);
-        if (!isSilent.test(storeId)) {
+        if (!isDown.test(storeId)) {
             throw new PlacementDriverException.StoreInUse(
                     name
-                            + " may still run: stop its server, and try again when it has been"
-                            + " silent for ten seconds, while others were heard of");
+                            + " may still be running: stop it, and retry after"
+                            + " it has missed heartbeats for 10 s while other"
+                            + " stores are up");
         }
         state.regionsOn(storeId)
                 .map(Region::getId)
                 .findFirst()
                 .ifPresent(region -> {
                     throw new PlacementDriverException.StoreInUse(
-                            "%s holds a replica of region %s: remove that first"
+                            "%s holds a replica of region %s: remove the replica first"
                                     .formatted(name, Long.toUnsignedString(region)));
                 });
         state.stores().values().stream()
@@ -40,23 +44,23 @@ final class StoreRemoval {
                 .findFirst()
                 .ifPresent(replaced -> {
                     throw new PlacementDriverException.StoreInUse(
-                            "%s has taken the place of store %s: remove that first"
+                            "%s replaces store %s: remove the replaced store first"
                                     .formatted(name, Long.toUnsignedString(replaced.id())));
                 });
-        // It may have been given a vote there that nobody has told of yet. Where none of the others
-        // is left there is nothing to be saved.
+        // A leaderless region may have added this store as a voter without having reported it. If
+        // all stores of the region are down, keeping this store cannot help it.
         state.regions().values().stream()
                 .map(RegionRoute::getRegion)
-                .filter(region -> !isLed.test(region.getId()))
+                .filter(region -> !hasLeader.test(region.getId()))
                 .filter(region ->
                         region.getPeersList().stream().anyMatch(p -> isUp.test(p.getStoreId())))
                 .map(Region::getId)
                 .findFirst()
                 .ifPresent(region -> {
                     throw new PlacementDriverException.StoreInUse(
-                            "%s may be needed by region %s, whose leader was not heard of for ten"
+                            "%s may be needed by region %s"
                                             .formatted(name, Long.toUnsignedString(region))
-                                    + " seconds: see to that first");
+                                    + ", whose leader has sent no heartbeat for 10 s: restore the region first");
                 });
     }
 }

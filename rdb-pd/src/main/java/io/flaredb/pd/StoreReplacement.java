@@ -8,48 +8,53 @@ import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds a peer that a region should replace: one on a store that is gone and whose place another
- * store has taken. One peer at a time.
+ * Selects the next peer that a region should move from a replaced store to its successor.
  *
- * <p>A store with an empty data folder is a new store even at an old address: what its predecessor
- * has voted and promised is lost, so none of its peers may come back under its id. The region gets
- * a peer with a new id on the new store, then loses the old one.
+ * <p>A server with an empty data directory is a new store, even at an old address. The old store's
+ * votes and log are lost, so its peer IDs must not be reused. The region first adds a peer with a
+ * new ID on the new store and then removes the old peer.
  *
- * <p>Nothing is replaced while the new store is not heard of. The old one is not from when it was
- * replaced until it registers again: its heartbeats are refused.
+ * <p>Peers move only while the new store is up. The old store counts as down until it registers
+ * again, because its heartbeats are rejected.
  *
- * @param isUp whether a store was heard of lately
+ * @param isUp tests whether a store has sent a heartbeat recently
  */
 record StoreReplacement(LongPredicate isUp) {
     /**
-     * A peer to go.
+     * An instruction to move one peer.
      *
-     * @param addOn the store to get a peer instead; null: it has one already
+     * @param remove the peer to remove
+     * @param addOn the store that receives a new peer, or null if it already has one
      */
-    record Advice(Peer remove, @Nullable Long addOn) {}
+    record PeerMove(Peer remove, @Nullable Long addOn) {}
 
-    Optional<Advice> advise(ClusterState state, RegionRoute route) {
+    Optional<PeerMove> nextMove(ClusterState state, RegionRoute route) {
         Region region = route.getRegion();
         return region.getPeersList().stream()
                 .filter(peer -> !peer.equals(route.getLeader()) && !isUp.test(peer.getStoreId()))
-                .flatMap(peer -> advise(state, region, peer).stream())
+                .flatMap(peer -> nextMove(state, region, peer).stream())
                 .findFirst();
     }
 
-    private Optional<Advice> advise(ClusterState state, Region region, Peer peer) {
-        StoreRecord by = replacing(state, peer.getStoreId());
-        if (by == null || !isUp.test(by.id())) {
+    private Optional<PeerMove> nextMove(ClusterState state, Region region, Peer peer) {
+        StoreRecord successor = successorOf(state, peer.getStoreId());
+        if (successor == null || !isUp.test(successor.id())) {
             return Optional.empty();
         }
-        boolean there = region.getPeersList().stream().anyMatch(p -> p.getStoreId() == by.id());
-        return Optional.of(new Advice(peer, there ? null : by.id()));
+        boolean hasPeer =
+                region.getPeersList().stream().anyMatch(p -> p.getStoreId() == successor.id());
+        return Optional.of(new PeerMove(peer, hasPeer ? null : successor.id()));
     }
 
-    /** The last in the row: the store that took the place may have been replaced in turn. */
-    static @Nullable StoreRecord replacing(ClusterState state, long storeId) {
+    /**
+     * Returns the final successor of a store, or null if it has none. A successor may itself have
+     * been replaced.
+     */
+    static @Nullable StoreRecord successorOf(ClusterState state, long storeId) {
         StoreRecord found = null;
         StoreRecord store = state.stores().get(storeId);
-        while (store != null && store.replacedBy() != 0) { // ends: who registers is not replaced
+        // Terminates: registration clears replacedBy, so there is no cycle.
+        while (store != null && store.replacedBy() != 0) {
             found = state.stores().get(store.replacedBy());
             store = found;
         }

@@ -1,9 +1,9 @@
 /**
- * The Placement Driver without a network: timestamps, the register of stores, and the map from keys
- * to regions. The gRPC adapter and the embedded store call it alike.
+ * The transport-independent core of the placement driver: timestamps, the store registry and the
+ * region routing table. The gRPC service and the embedded store both call it.
  *
- * <p>What is durable is decided and written by one thread at a time (see {@code DurableState}) and
- * then published as an immutable {@code PlacementState}, which any thread reads without waiting.
+ * <p>{@code MetadataStore} serializes metadata changes, persists them, and then publishes an
+ * immutable {@code ClusterState} that any thread can read without blocking.
  */
 @NullMarked
 package io.flaredb.pd;

@@ -36,11 +36,11 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** How a new cluster gets its first regions. */
+/** Tests the creation of a new cluster's initial regions. */
 class ClusterBootstrapTest {
     private static final long THREE_SECONDS = Duration.ofSeconds(3).toNanos();
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private final AtomicLong nanos = new AtomicLong();
     private PlacementDriver driver;
@@ -61,12 +61,12 @@ class ClusterBootstrapTest {
     private void open() {
         driver =
                 PlacementDriver.open(
-                        folder.resolve("pd"),
+                        directory.resolve("pd"),
                         new PlacementDriverOptions(WallClock.SYSTEM, nanos::get),
                         failure -> {});
     }
 
-    private BootstrapResponse ask(long storeId, int replicas, String... splitKeys) {
+    private BootstrapResponse requestBootstrap(long storeId, int replicas, String... splitKeys) {
         return driver.bootstrap(bootstrap(driver.clusterId(), storeId, replicas, splitKeys));
     }
 
@@ -79,31 +79,31 @@ class ClusterBootstrapTest {
     }
 
     @Test
-    void aLoneStoreGetsTheWholeKeySpaceAtOnce() {
-        BootstrapResponse answer = ask(1, 1);
-        assertThat(answer.getBootstrapped()).isTrue();
-        assertThat(answer.getMissingStores()).isZero();
-        assertThat(answer.getRegionsList()).containsExactly(region(1, "", "", 1));
+    void bootstrapsSingleReplicaClusterImmediately() {
+        BootstrapResponse response = requestBootstrap(1, 1);
+        assertThat(response.getBootstrapped()).isTrue();
+        assertThat(response.getMissingStores()).isZero();
+        assertThat(response.getRegionsList()).containsExactly(region(1, "", "", 1));
         assertThat(regions()).containsExactly(region(1, "", "", 1));
         assertThat(driver.isBootstrapped()).isTrue();
     }
 
     @Test
     void waitsUntilEachReplicaHasAStore() {
-        assertThat(ask(1, 3).getMissingStores()).isEqualTo(2);
-        assertThat(ask(1, 3).getMissingStores()).isEqualTo(2);
-        assertThat(ask(4, 3).getMissingStores()).isEqualTo(1);
+        assertThat(requestBootstrap(1, 3).getMissingStores()).isEqualTo(2);
+        assertThat(requestBootstrap(1, 3).getMissingStores()).isEqualTo(2);
+        assertThat(requestBootstrap(4, 3).getMissingStores()).isEqualTo(1);
         assertThat(driver.isBootstrapped()).isFalse();
-        assertThat(ask(2, 3).getRegionsList()).hasSize(1);
-        assertThat(ask(1, 3).getRegionsList()).isEqualTo(regions());
+        assertThat(requestBootstrap(2, 3).getRegionsList()).hasSize(1);
+        assertThat(requestBootstrap(1, 3).getRegionsList()).isEqualTo(regions());
         assertThat(storesOf(regions().getFirst())).containsExactlyInAnyOrder(1L, 2L, 4L);
     }
 
     @Test
-    void cutsTheKeySpaceAndLetsAnotherStoreComeFirstInEachRegion() {
-        ask(1, 3, "g", "n", "t");
-        ask(2, 3, "g", "n", "t");
-        ask(3, 3, "g", "n", "t");
+    void splitsKeySpaceAndRotatesPeerOrder() {
+        requestBootstrap(1, 3, "g", "n", "t");
+        requestBootstrap(2, 3, "g", "n", "t");
+        requestBootstrap(3, 3, "g", "n", "t");
         assertThat(regions()).extracting(Region::getId).containsExactly(1L, 2L, 3L, 4L);
         assertThat(regions())
                 .extracting(region -> region.getStartKey().toStringUtf8())
@@ -126,51 +126,52 @@ class ClusterBootstrapTest {
     }
 
     @Test
-    void theFirstRegionsAreForGoodWhateverIsAskedLater() {
-        ask(1, 1, "m");
+    void ignoresRequestedLayoutAfterBootstrap() {
+        requestBootstrap(1, 1, "m");
         driver.close();
         open();
-        assertThat(ask(2, 3, "x").getBootstrapped()).isTrue();
-        assertThat(ask(2, 3, "x").getRegionsList()).isEmpty();
-        assertThat(ask(1, 1).getRegionsList())
+        assertThat(requestBootstrap(2, 3, "x").getBootstrapped()).isTrue();
+        assertThat(requestBootstrap(2, 3, "x").getRegionsList()).isEmpty();
+        assertThat(requestBootstrap(1, 1).getRegionsList())
                 .containsExactly(region(1, "", "m", 1), region(2, "m", "", 1));
     }
 
     @Test
-    void refusesAStoreThatAsksForOtherRegionsThanOneThatWaits() {
-        ask(1, 3, "g", "n", "t", "x");
-        assertThatThrownBy(() -> ask(2, 3))
-                .isInstanceOf(PlacementDriverException.OtherFirstRegions.class)
+    void rejectsLayoutThatDiffersFromWaitingStore() {
+        requestBootstrap(1, 3, "g", "n", "t", "x");
+        assertThatThrownBy(() -> requestBootstrap(2, 3))
+                .isInstanceOf(PlacementDriverException.BootstrapMismatch.class)
                 .hasMessage(
-                        "store 2 asks for 1 region of 3 replicas as first regions, store 1, which"
-                                + " waits, for 5 regions of 3 replicas split at \"g\", \"n\","
-                                + " \"t\", ...: all stores of a new cluster must ask for the same");
-        assertThat(ask(1, 3, "g", "n", "t", "x").getMissingStores()).isEqualTo(2);
+                        "store 2 requests 1 region of 3 replicas, but waiting store 1"
+                                + " requests 5 regions of 3 replicas split at \"g\", \"n\","
+                                + " \"t\", ...; all stores of a new cluster must request the"
+                                + " same initial regions");
+        assertThat(requestBootstrap(1, 3, "g", "n", "t", "x").getMissingStores()).isEqualTo(2);
     }
 
     @Test
-    void aStoreThatWaitsAloneMayThinkAgain() {
-        ask(1, 3);
-        assertThat(ask(1, 2, "m").getMissingStores()).isEqualTo(1);
-        assertThat(ask(2, 2, "m").getBootstrapped()).isTrue();
+    void onlyWaitingStoreMayChangeItsLayout() {
+        requestBootstrap(1, 3);
+        assertThat(requestBootstrap(1, 2, "m").getMissingStores()).isEqualTo(1);
+        assertThat(requestBootstrap(2, 2, "m").getBootstrapped()).isTrue();
     }
 
     @Test
-    void aStoreThatIsGoneWaitsNoLonger() {
-        ask(1, 3, "a");
+    void dropsWaitingStoreAfterTimeout() {
+        requestBootstrap(1, 3, "a");
         nanos.addAndGet(THREE_SECONDS);
-        assertThat(ask(2, 2).getMissingStores()).isEqualTo(1);
+        assertThat(requestBootstrap(2, 2).getMissingStores()).isEqualTo(1);
         nanos.addAndGet(THREE_SECONDS);
-        assertThat(ask(3, 2).getMissingStores()).isEqualTo(1);
-        assertThat(ask(4, 2).getBootstrapped()).isTrue();
+        assertThat(requestBootstrap(3, 2).getMissingStores()).isEqualTo(1);
+        assertThat(requestBootstrap(4, 2).getBootstrapped()).isTrue();
         assertThat(storesOf(regions().getFirst())).containsExactly(3L, 4L);
     }
 
     @Test
-    void aRegionGetsNoMoreReplicasThanAskedForIfAWriteFailedBefore() {
+    void keepsRequestedReplicaCountAfterFailedWrite() {
         ClusterBootstrap first = new ClusterBootstrap(id -> true);
         ClusterState empty =
-                new ClusterState(1, 1, new TreeMap<>(), new TreeMap<>()); // stays as it is
+                new ClusterState(1, 1, new TreeMap<>(), new TreeMap<>()); // never updated
         BootstrapSpec layout = new BootstrapSpec(3, List.of());
         for (long store = 1; store <= 3; store++) {
             first.decide(empty, store, layout);
@@ -182,52 +183,57 @@ class ClusterBootstrapTest {
     }
 
     @Test
-    void asksAnewAfterARestart() {
-        ask(1, 2);
+    void discardsWaitingStoresOnRestart() {
+        requestBootstrap(1, 2);
         driver.close();
         open();
-        assertThat(ask(2, 2).getMissingStores()).isEqualTo(1);
-        assertThat(ask(1, 2).getBootstrapped()).isTrue();
+        assertThat(requestBootstrap(2, 2).getMissingStores()).isEqualTo(1);
+        assertThat(requestBootstrap(1, 2).getBootstrapped()).isTrue();
     }
 
-    static Stream<Arguments> senseless() {
+    static Stream<Arguments> invalidRequests() {
         BootstrapRequest one = BootstrapRequest.newBuilder().setReplicas(1).build();
         ByteString longKey = ByteString.copyFrom(new byte[4_097]);
         return Stream.of(
-                Arguments.of("0 replicas: allowed are 1 to 7", one.toBuilder().setReplicas(0)),
-                Arguments.of("8 replicas: allowed are 1 to 7", one.toBuilder().setReplicas(8)),
                 Arguments.of(
-                        "4294967295 replicas: allowed are 1 to 7", one.toBuilder().setReplicas(-1)),
+                        "replica count is 0; it must be between 1 and 7",
+                        one.toBuilder().setReplicas(0)),
+                Arguments.of(
+                        "replica count is 8; it must be between 1 and 7",
+                        one.toBuilder().setReplicas(8)),
+                Arguments.of(
+                        "replica count is 4294967295; it must be between 1 and 7",
+                        one.toBuilder().setReplicas(-1)),
                 Arguments.of("key is empty", one.toBuilder().addSplitKeys(ByteString.EMPTY)),
                 Arguments.of("key is 4097 bytes", one.toBuilder().addSplitKeys(longKey)),
                 Arguments.of(
-                        "split key \"a\" after \"b\": they must ascend, each once",
+                        "split key \"a\" follows \"b\"; split keys must be strictly ascending",
                         bootstrap(0, 0, 1, "b", "a").toBuilder()),
                 Arguments.of(
-                        "split key \"a\" after \"a\": they must ascend, each once",
+                        "split key \"a\" follows \"a\"; split keys must be strictly ascending",
                         bootstrap(0, 0, 1, "a", "a").toBuilder()));
     }
 
     @ParameterizedTest(name = "{0}")
-    @MethodSource("senseless")
-    void refusesWhatMakesNoSense(String message, BootstrapRequest.Builder request) {
+    @MethodSource("invalidRequests")
+    void rejectsInvalidLayout(String message, BootstrapRequest.Builder request) {
         request.setClusterId(driver.clusterId()).setStoreId(1);
         assertThatThrownBy(() -> driver.bootstrap(request.build()))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
                 .hasMessageContaining(message);
-        assertThat(ask(1, 1).getBootstrapped()).isTrue();
+        assertThat(requestBootstrap(1, 1).getBootstrapped()).isTrue();
     }
 
     @Test
-    void refusesAStoreThatIsNotRegistered() {
-        assertThatThrownBy(() -> ask(9, 1))
+    void rejectsUnregisteredStore() {
+        assertThatThrownBy(() -> requestBootstrap(9, 1))
                 .isInstanceOf(PlacementDriverException.NotFound.class)
                 .hasMessage("no store 9 is registered");
     }
 
     @Test
-    void opensAFolderOfTheVersionInWhichAStoreBroughtTheFirstRegion() {
-        Path old = folder.resolve("old");
+    void ignoresLegacyBootstrapEntry() {
+        Path old = directory.resolve("old");
         RegionRoute route =
                 RegionRoute.newBuilder()
                         .setRegion(region(1, "", "", 1))
@@ -246,7 +252,7 @@ class ClusterBootstrapTest {
                             put(MetadataCodec.region(route)),
                             new Command.RawPut(
                                     Bytes.utf8("bootstrap"),
-                                    Bytes.wrap(formerBootstrap(route.getRegion())))));
+                                    Bytes.wrap(legacyBootstrap(route.getRegion())))));
         }
         try (PlacementDriver reopened =
                 PlacementDriver.open(old, PlacementDriverOptions.defaults(), failure -> {})) {
@@ -263,8 +269,8 @@ class ClusterBootstrapTest {
         return new Command.RawPut(record.key(), record.value());
     }
 
-    /** cluster_id = 1, store_id = 2, repeated Region regions = 3. */
-    private static byte[] formerBootstrap(Region region) {
+    /** Encodes the legacy entry: cluster_id = 1, store_id = 2, repeated Region regions = 3. */
+    private static byte[] legacyBootstrap(Region region) {
         ByteString tag =
                 ByteString.copyFrom(new byte[] {(3 << 3) | 2, (byte) region.getSerializedSize()});
         return BootstrapRequest.newBuilder()

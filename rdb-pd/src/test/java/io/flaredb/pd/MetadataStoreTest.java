@@ -24,7 +24,7 @@ import org.junit.jupiter.api.io.TempDir;
 class MetadataStoreTest {
     private static final StoreRecord STORE = new StoreRecord(1, new UUID(1, 1), "a:1", 5);
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private final List<Throwable> fatal = new CopyOnWriteArrayList<>();
 
@@ -32,7 +32,7 @@ class MetadataStoreTest {
 
     @BeforeEach
     void open() {
-        engine = StorageEngine.open(folder, PlacementDriver.STORAGE);
+        engine = StorageEngine.open(directory, PlacementDriver.STORAGE);
     }
 
     @AfterEach
@@ -56,7 +56,7 @@ class MetadataStoreTest {
     }
 
     @Test
-    void aRefusedChangeChangesNothingAndLetsTheNextOneIn() {
+    void rejectedChangeKeepsStateAndReleasesLock() {
         MetadataStore state = new MetadataStore(engine, fatal::add);
         assertThatThrownBy(() ->
                         state.change(current -> {
@@ -69,20 +69,21 @@ class MetadataStoreTest {
     }
 
     @Test
-    void aDamagedFolderEndsThePlacementDriver() {
+    void reportsCorruptionAsFatal() {
         MetadataStore state = new MetadataStore(engine, fatal::add);
-        DataCorruptionException damaged = new DataCorruptionException("thrown by this test", null);
+        DataCorruptionException corruption =
+                new DataCorruptionException("thrown by this test", null);
         assertThatThrownBy(() ->
                         state.change(current -> {
-                            throw damaged;
+                            throw corruption;
                         }))
                 .isInstanceOf(PlacementDriverException.Unavailable.class)
-                .hasCause(damaged);
-        assertThat(fatal).containsExactly(damaged);
+                .hasCause(corruption);
+        assertThat(fatal).containsExactly(corruption);
     }
 
     @Test
-    void readersDoNotWaitForAWriterNorDoesTheBoundWaitForEver() throws Exception {
+    void writerDoesNotBlockReadersOrStarveHighWaterMark() throws Exception {
         MetadataStore state = new MetadataStore(engine, fatal::add);
         CountDownLatch deciding = new CountDownLatch(1);
         CountDownLatch go = new CountDownLatch(1);

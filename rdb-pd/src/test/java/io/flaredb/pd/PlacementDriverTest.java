@@ -35,7 +35,7 @@ class PlacementDriverTest {
     private static final UUID B = new UUID(2, 2);
     private static final UUID C = new UUID(3, 3);
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private final AtomicLong millis = new AtomicLong(NOW);
     private final AtomicLong nanos = new AtomicLong(Long.MAX_VALUE - 1); // about to wrap
@@ -45,7 +45,7 @@ class PlacementDriverTest {
     void open() {
         driver =
                 PlacementDriver.open(
-                        folder.resolve("pd"),
+                        directory.resolve("pd"),
                         new PlacementDriverOptions(millis::get, nanos::get),
                         failure -> {});
     }
@@ -61,14 +61,14 @@ class PlacementDriverTest {
     }
 
     @Test
-    void drawsAClusterIdOnce() {
+    void generatesClusterIdOnce() {
         long id = driver.clusterId();
         assertThat(id).isPositive();
         reopen();
         assertThat(driver.clusterId()).isEqualTo(id);
         try (PlacementDriver other =
                 PlacementDriver.open(
-                        folder.resolve("other"),
+                        directory.resolve("other"),
                         PlacementDriverOptions.defaults(),
                         failure -> {})) {
             assertThat(other.clusterId()).isNotEqualTo(id);
@@ -76,7 +76,7 @@ class PlacementDriverTest {
     }
 
     @Test
-    void timestampsGrowOverAReopenWithTheClockSetBack() {
+    void timestampsIncreaseAcrossRestartWithClockSetBack() {
         long before = driver.allocateTimestamps(100);
         millis.set(NOW - 3_600_000);
         reopen();
@@ -84,7 +84,7 @@ class PlacementDriverTest {
     }
 
     @Test
-    void theSameDataFolderGetsTheSameStoreId() {
+    void assignsSameStoreIdToSameDataDirectory() {
         long a = driver.registerStore(register(A, "127.0.0.1:1")).getStoreId();
         long b = driver.registerStore(register(B, "127.0.0.1:2")).getStoreId();
         assertThat(a).isEqualTo(1);
@@ -99,7 +99,7 @@ class PlacementDriverTest {
     }
 
     @Test
-    void aStoreThatKnowsItsIdsIsTakenBack() {
+    void acceptsRegistrationWithPreviouslyAssignedIds() {
         var first = driver.registerStore(register(A, "127.0.0.1:1"));
         var again =
                 register(A, "127.0.0.1:1").toBuilder()
@@ -110,7 +110,7 @@ class PlacementDriverTest {
     }
 
     @Test
-    void aStoreMayMoveToAnotherAddress() {
+    void allowsStoreToChangeAddress() {
         driver.registerStore(register(A, "127.0.0.1:1"));
         driver.registerStore(register(A, "127.0.0.1:9"));
         reopen();
@@ -119,7 +119,7 @@ class PlacementDriverTest {
     }
 
     @Test
-    void hearsOnlyThatOfTwoStoresWithTheSameDataWhichHasRegisteredLast() {
+    void rejectsHeartbeatFromPreviousAddress() {
         driver.registerStore(register(A, "127.0.0.1:1"));
         driver.registerStore(register(A, "127.0.0.1:9"));
         var first = heartbeat(driver.clusterId(), 1).toBuilder().setAddress("127.0.0.1:1").build();
@@ -128,12 +128,15 @@ class PlacementDriverTest {
         assertThatThrownBy(() -> driver.storeHeartbeat(first))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class)
                 .hasMessageContaining(
-                        "store 1 is known at 127.0.0.1:9, not at 127.0.0.1:1 any more");
+                        "store 1 is now registered at 127.0.0.1:9, not at 127.0.0.1:1");
     }
 
-    /** On two machines, say, and the name in their address now stands for the other one. */
+    /**
+     * This happens when a host name is moved to a second machine that has a copy of the data
+     * directory.
+     */
     @Test
-    void hearsOnlyTheProcessThatHasRegisteredLastOfTwoWithTheSameDataAndAddress() {
+    void rejectsHeartbeatFromPreviousIncarnation() {
         driver.registerStore(register(A, "127.0.0.1:1").toBuilder().setIncarnation(1).build());
         driver.registerStore(register(A, "127.0.0.1:1").toBuilder().setIncarnation(2).build());
         var first = heartbeat(driver.clusterId(), 1).toBuilder().setIncarnation(1);
@@ -143,8 +146,9 @@ class PlacementDriverTest {
         assertThatThrownBy(() -> driver.storeHeartbeat(first.build()))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class)
                 .hasMessage(
-                        "store 1 runs in another process too: both must not run, since one has a copy"
-                                + " of the other's data folder");
+                        "store 1 is also running in another process: one process is"
+                                + " using a copy of the other's data directory; stop one of"
+                                + " them");
         reopen();
         assertThatThrownBy(() -> driver.storeHeartbeat(first.build()))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
@@ -152,7 +156,7 @@ class PlacementDriverTest {
     }
 
     @Test
-    void refusesAStoreThatHadMoreInItsLogOnceUnlessThatIsAccepted() {
+    void rejectsRolledBackStoreUnlessDataLossIsAllowed() {
         driver.registerStore(register(A, "127.0.0.1:1"));
         StoreStats stats = StoreStats.newBuilder().setLogPosition(-2).build(); // unsigned
         driver.storeHeartbeat(heartbeat(driver.clusterId(), 1).toBuilder().setStats(stats).build());
@@ -161,14 +165,16 @@ class PlacementDriverTest {
 
         assertThatThrownBy(() -> driver.registerStore(older.build()))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
-                .hasMessageContaining("data folder of store 1 lacks what the store has confirmed");
+                .hasMessageContaining("data directory of store 1 has lost acknowledged writes");
         driver.registerStore(older.setLogPosition(-2).build());
-        assertThat(positionAfterTelling(7)).as("after one that comes late").isEqualTo(-2);
+        assertThat(positionAfterHeartbeat(7))
+                .as("position after a delayed heartbeat")
+                .isEqualTo(-2);
         driver.registerStore(older.setLogPosition(5).setAllowDataLoss(true).build());
-        assertThat(positionAfterTelling(7)).isEqualTo(7);
+        assertThat(positionAfterHeartbeat(7)).isEqualTo(7);
     }
 
-    private long positionAfterTelling(long logPosition) {
+    private long positionAfterHeartbeat(long logPosition) {
         StoreStats stats = StoreStats.newBuilder().setLogPosition(logPosition).build();
         return driver.storeHeartbeat(
                         heartbeat(driver.clusterId(), 1).toBuilder().setStats(stats).build())
@@ -176,7 +182,7 @@ class PlacementDriverTest {
     }
 
     @Test
-    void storesWithoutANetworkShareNoAddressAndKeepTheOneTheyHad() {
+    void embeddedStoresKeepTheirAddressAndDoNotConflict() {
         driver.registerStore(register(A, "127.0.0.1:1"));
         driver.registerStore(register(A, ""));
         assertThat(driver.store(1).getStore().getAddress()).isEqualTo("127.0.0.1:1");
@@ -185,18 +191,19 @@ class PlacementDriverTest {
     }
 
     @Test
-    void refusesADataFolderOfAnotherCluster() {
+    void rejectsStoreFromAnotherCluster() {
         var request = register(A, "127.0.0.1:1").toBuilder().setClusterId(7).setStoreId(1).build();
         assertThatThrownBy(() -> driver.registerStore(request))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
                 .hasMessage(
-                        "data folder belongs to cluster 7, this placement driver serves cluster %d",
+                        "data directory belongs to cluster 7, but this placement"
+                                + " driver serves cluster %d",
                         driver.clusterId());
         assertThat(driver.stores()).isEmpty();
     }
 
     @Test
-    void refusesADataFolderItShouldKnowButDoesNot() {
+    void rejectsUnknownStoreThatClaimsThisCluster() {
         var request =
                 register(A, "127.0.0.1:1").toBuilder()
                         .setClusterId(driver.clusterId())
@@ -205,13 +212,15 @@ class PlacementDriverTest {
         assertThatThrownBy(() -> driver.registerStore(request))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
                 .hasMessage(
-                        "data folder says it is store 4 of cluster %d, but this placement driver"
-                                + " does not know it: one of the two data folders was replaced, or the store removed",
+                        "data directory belongs to store 4 of cluster %d, but that"
+                                + " store is not registered: it was removed, or the data"
+                                + " directory of the store or of the placement driver was"
+                                + " replaced",
                         driver.clusterId());
     }
 
     @Test
-    void refusesADataFolderThatClaimsAnotherStoreId() {
+    void rejectsMismatchedStoreId() {
         driver.registerStore(register(A, "127.0.0.1:1"));
         var request =
                 register(A, "127.0.0.1:1").toBuilder()
@@ -220,32 +229,30 @@ class PlacementDriverTest {
                         .build();
         assertThatThrownBy(() -> driver.registerStore(request))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
-                .hasMessage(
-                        "data folder says it is store 4, this placement driver knows it as store"
-                                + " 1");
+                .hasMessage("data directory belongs to store 4, but it is registered as store 1");
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"nonsense", "127.0.0.1", "127.0.0.1:0", "http://a:1", "a:65536"})
-    void refusesAnAddressNobodyCouldReach(String address) {
+    void rejectsInvalidAddress(String address) {
         assertThatThrownBy(() -> driver.registerStore(register(A, address)))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
                 .hasMessageStartingWith("address \"" + address + "\"");
     }
 
     @Test
-    void refusesAUuidThatIsNone() {
+    void rejectsMalformedUuid() {
         var request =
                 register(A, "a:1").toBuilder()
                         .setStoreUuid(com.google.protobuf.ByteString.copyFromUtf8("short"))
                         .build();
         assertThatThrownBy(() -> driver.registerStore(request))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
-                .hasMessage("store_uuid has 5 bytes: it must have 16");
+                .hasMessage("store_uuid is 5 bytes; it must be 16");
     }
 
     @Test
-    void keepsWhatTheLastHeartbeatSaid() {
+    void persistsLastHeartbeat() {
         driver.registerStore(register(A, "127.0.0.1:1"));
         millis.addAndGet(5_000);
         StoreStats stats = StoreStats.newBuilder().setCapacityBytes(100).setWritable(true).build();
@@ -256,7 +263,7 @@ class PlacementDriverTest {
     }
 
     @Test
-    void aStoreIsUpForTenSecondsAfterItWasHeardOfWhateverTheWallClockSays() {
+    void storeIsUpForTenSecondsAfterHeartbeatRegardlessOfWallClock() {
         driver.registerStore(register(A, "127.0.0.1:1"));
         assertThat(stateOfStore1()).isEqualTo(StoreState.STORE_STATE_UP);
         millis.addAndGet(3_600_000);
@@ -275,7 +282,7 @@ class PlacementDriverTest {
     }
 
     @Test
-    void refusesAHeartbeatOfAStoreItDoesNotKnow() {
+    void rejectsHeartbeatFromUnknownStore() {
         assertThatThrownBy(() -> driver.storeHeartbeat(heartbeat(driver.clusterId(), 9)))
                 .isInstanceOf(PlacementDriverException.NotFound.class)
                 .hasMessage("no store 9 is registered");
@@ -284,7 +291,7 @@ class PlacementDriverTest {
     }
 
     @Test
-    void refusesRequestsForAnotherCluster() {
+    void rejectsRequestsForAnotherCluster() {
         String message =
                 "the request is for cluster 7, this placement driver serves cluster "
                         + driver.clusterId();
@@ -301,18 +308,18 @@ class PlacementDriverTest {
     }
 
     @Test
-    void refusesADataFolderThatIsInUse() {
+    void rejectsDataDirectoryInUse() {
         assertThatThrownBy(() ->
                         PlacementDriver.open(
-                                folder.resolve("pd"),
+                                directory.resolve("pd"),
                                 PlacementDriverOptions.defaults(),
                                 failure -> {}))
                 .isInstanceOf(DataDirectoryInUseException.class);
     }
 
     @Test
-    void refusesAStoresDataFolder() {
-        Path store = folder.resolve("store");
+    void rejectsDataDirectoryOfStore() {
+        Path store = directory.resolve("store");
         try (StorageEngine engine = StorageEngine.open(store, StorageOptions.defaults())) {
             engine.writeIdentity(new StoreIdentity(ProcessRole.STORE, A, 0, 0));
         }
@@ -324,10 +331,10 @@ class PlacementDriverTest {
     }
 
     @Test
-    void refusesARecordItDidNotWriteAndLetsGoOfTheFolder() {
+    void rejectsMalformedMetadataAndReleasesDataDirectory() {
         driver.close();
         try (StorageEngine engine =
-                StorageEngine.open(folder.resolve("pd"), StorageOptions.defaults())) {
+                StorageEngine.open(directory.resolve("pd"), StorageOptions.defaults())) {
             engine.apply(
                     RegionId.STORE,
                     List.of(new Command.RawPut(Bytes.utf8("tso-bound"), Bytes.utf8("soon"))));
@@ -335,8 +342,8 @@ class PlacementDriverTest {
         assertThatThrownBy(this::open)
                 .isInstanceOf(IllegalStateException.class)
                 .hasMessage(
-                        "the data folder holds a record that no placement driver wrote: key"
-                                + " \"tso-bound\"");
-        StorageEngine.open(folder.resolve("pd"), StorageOptions.defaults()).close();
+                        "the data directory contains an entry that is not placement"
+                                + " driver metadata: key \"tso-bound\"");
+        StorageEngine.open(directory.resolve("pd"), StorageOptions.defaults()).close();
     }
 }

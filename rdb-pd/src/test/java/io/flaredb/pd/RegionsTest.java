@@ -24,12 +24,12 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The map from keys to regions: bootstrap, routing, what leaders report. */
+/** Tests the region routing table: lookups, scans and region heartbeats. */
 class RegionsTest {
     private static final Region LEFT = region(1, "", "m", 1);
     private static final Region RIGHT = region(2, "m", "", 1);
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private PlacementDriver driver;
 
@@ -46,14 +46,14 @@ class RegionsTest {
     }
 
     private void open() {
-        driver = PlacementDriver.open(folder, PlacementDriverOptions.defaults(), failure -> {});
+        driver = PlacementDriver.open(directory, PlacementDriverOptions.defaults(), failure -> {});
     }
 
     private void splitAt(String... keys) {
         driver.bootstrap(bootstrap(driver.clusterId(), 1, 1, keys));
     }
 
-    private void tell(Region region, long term, long appliedIndex) {
+    private void sendHeartbeat(Region region, long term, long appliedIndex) {
         driver.regionHeartbeat(report(driver.clusterId(), region, term, appliedIndex));
     }
 
@@ -62,7 +62,7 @@ class RegionsTest {
     }
 
     @Test
-    void knowsNoRegionBeforeTheBootstrap() {
+    void hasNoRegionsBeforeBootstrap() {
         assertThat(driver.isBootstrapped()).isFalse();
         assertThat(driver.route(Bytes.utf8("a"))).isEmpty();
         assertThat(driver.scanRegions(KeyRange.ALL, 10)).isEmpty();
@@ -85,7 +85,7 @@ class RegionsTest {
     }
 
     @Test
-    void scansTheRegionsThatShareKeysWithARange() {
+    void scansRegionsThatOverlapRange() {
         splitAt("b", "c");
         assertThat(scan("", "", 10)).containsExactly(1L, 2L, 3L);
         assertThat(scan("", "", 2)).containsExactly(1L, 2L);
@@ -103,21 +103,23 @@ class RegionsTest {
 
     @ParameterizedTest
     @ValueSource(ints = {0, -1, 10_001})
-    void refusesALimitOutOfRange(int limit) {
+    void rejectsLimitOutOfRange(int limit) {
         assertThatThrownBy(() -> driver.scanRegions(KeyRange.ALL, limit))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
-                .hasMessage("limit is %s: allowed are 1 to 10000", Integer.toUnsignedString(limit));
+                .hasMessage(
+                        "limit is %s; it must be between 1 and 10000",
+                        Integer.toUnsignedString(limit));
     }
 
     @Test
-    void keepsWhatTheLeaderReportsAndItsTermForGood() {
+    void persistsLeaderAndTermButNotStatistics() {
         splitAt("m");
-        tell(LEFT, 3, 50);
+        sendHeartbeat(LEFT, 3, 50);
         assertThat(route("a").getLeader()).isEqualTo(LEFT.getPeers(0));
         assertThat(route("a").getTerm()).isEqualTo(3);
         assertThat(route("a").getAppliedIndex()).isEqualTo(50);
         assertThat(route("a").getApproximateSizeBytes()).isEqualTo(5_000);
-        tell(LEFT, 3, 60);
+        sendHeartbeat(LEFT, 3, 60);
         assertThat(route("a").getAppliedIndex()).isEqualTo(60);
         driver.close();
         open();
@@ -129,8 +131,8 @@ class RegionsTest {
     @Test
     void ignoresALeaderOfAnEarlierTerm() {
         splitAt("m");
-        tell(LEFT, 3, 50);
-        tell(LEFT, 2, 70);
+        sendHeartbeat(LEFT, 3, 50);
+        sendHeartbeat(LEFT, 2, 70);
         assertThat(route("a").getTerm()).isEqualTo(3);
         assertThat(route("a").getAppliedIndex()).isEqualTo(50);
     }
@@ -143,13 +145,13 @@ class RegionsTest {
     }
 
     @Test
-    void takesANewerDescriptorForGoodAndIgnoresAnOlderOne() {
+    void persistsNewerDescriptorAndIgnoresStaleOne() {
         splitAt("m");
         Region moved = moved();
-        tell(moved, 0, 1);
+        sendHeartbeat(moved, 0, 1);
         assertThat(route("a").getRegion()).isEqualTo(moved);
         assertThat(route("a").getStoresCount()).isEqualTo(2);
-        tell(LEFT, 0, 99);
+        sendHeartbeat(LEFT, 0, 99);
         assertThat(route("a").getRegion()).isEqualTo(moved);
         driver.close();
         open();
@@ -157,47 +159,47 @@ class RegionsTest {
     }
 
     @Test
-    void followsALeaderOfALaterTermThatHasNotAppliedTheNewestDescriptor() {
+    void acceptsNewerLeaderWithStaleDescriptor() {
         splitAt("m");
-        tell(moved(), 3, 50);
-        tell(LEFT, 4, 51);
+        sendHeartbeat(moved(), 3, 50);
+        sendHeartbeat(LEFT, 4, 51);
         assertThat(route("a").getRegion()).isEqualTo(moved());
         assertThat(route("a").getTerm()).isEqualTo(4);
         assertThat(route("a").getAppliedIndex()).isEqualTo(51);
     }
 
     @Test
-    void takesANewerDescriptorFromALeaderOfAnEarlierTerm() {
+    void acceptsNewerDescriptorFromStaleLeader() {
         splitAt("m");
-        tell(LEFT, 4, 50);
-        tell(moved(), 3, 49);
+        sendHeartbeat(LEFT, 4, 50);
+        sendHeartbeat(moved(), 3, 49);
         assertThat(route("a").getRegion()).isEqualTo(moved());
         assertThat(route("a").getTerm()).isEqualTo(4);
         assertThat(route("a").getAppliedIndex()).isEqualTo(50);
     }
 
     @Test
-    void namesNoLeaderThatIsAMemberNoMore() {
+    void clearsLeaderThatWasRemovedFromRegion() {
         splitAt("m");
-        tell(LEFT, 4, 50);
+        sendHeartbeat(LEFT, 4, 50);
         Region without = moved().toBuilder().removePeers(0).build();
-        tell(without, 3, 49);
+        sendHeartbeat(without, 3, 49);
         assertThat(route("a").hasLeader()).isFalse();
-        tell(without, 5, 60);
+        sendHeartbeat(without, 5, 60);
         assertThat(route("a").getLeader()).isEqualTo(without.getPeers(0));
     }
 
     @Test
-    void givesNoPeerIdTwiceNorOneThatARegionHas() {
+    void neverReusesAllocatedOrReportedPeerId() {
         splitAt("m");
         assertThat(driver.allocatePeerId()).isEqualTo(3);
         driver.close();
         open();
         assertThat(driver.allocatePeerId()).isEqualTo(4);
-        tell(moved(), 0, 1);
+        sendHeartbeat(moved(), 0, 1);
         assertThat(driver.allocatePeerId()).isEqualTo(9);
         Region back = moved().toBuilder().removePeers(1).build();
-        tell(
+        sendHeartbeat(
                 back.toBuilder()
                         .setEpoch(RegionEpoch.newBuilder().setConfVersion(3).setVersion(1))
                         .build(),
@@ -212,36 +214,38 @@ class RegionsTest {
     void aNewerDescriptorMayShrinkARegionButNotOverlapAnother() {
         splitAt("m");
         var newer = RegionEpoch.newBuilder().setConfVersion(1).setVersion(2).build();
-        tell(region(2, "n", "", 1).toBuilder().setEpoch(newer).build(), 0, 1);
+        sendHeartbeat(region(2, "n", "", 1).toBuilder().setEpoch(newer).build(), 0, 1);
         assertThat(route("n").getRegion().getId()).isEqualTo(2);
         assertThat(driver.route(Bytes.utf8("m"))).isEmpty();
-        assertThatThrownBy(
-                        () -> tell(region(1, "", "o", 1).toBuilder().setEpoch(newer).build(), 0, 1))
+        assertThatThrownBy(() ->
+                        sendHeartbeat(
+                                region(1, "", "o", 1).toBuilder().setEpoch(newer).build(), 0, 1))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
                 .hasMessage("region 1: overlaps region 2");
     }
 
     @Test
-    void refusesPeersThatCannotBeThere() {
+    void rejectsInvalidPeers() {
         splitAt("m");
         long tooHigh = (1L << 32) + 3;
-        assertRefused(
+        assertRejected(
                 peer(-1, 2),
-                "region 1: a peer has id 18446744073709551615: allowed are 1 to " + (tooHigh - 1));
-        assertRefused(
+                "region 1: peer id is 18446744073709551615; it must be between 1 and "
+                        + (tooHigh - 1));
+        assertRejected(
                 peer(tooHigh, 2),
-                "region 1: a peer has id 4294967299: allowed are 1 to 4294967298");
-        assertRefused(peer(0, 2), "region 1: a peer has id 0: allowed are 1 to 4294967298");
-        assertRefused(peer(1, 2), "region 1: two peers have id 1");
-        assertRefused(peer(8, 1), "region 1: two peers are on store 1");
+                "region 1: peer id is 4294967299; it must be between 1 and 4294967298");
+        assertRejected(peer(0, 2), "region 1: peer id is 0; it must be between 1 and 4294967298");
+        assertRejected(peer(1, 2), "region 1: two peers have id 1");
+        assertRejected(peer(8, 1), "region 1: two peers are on store 1");
         assertThat(driver.allocatePeerId()).isEqualTo(3);
     }
 
-    private void assertRefused(Peer added, String why) {
+    private void assertRejected(Peer added, String message) {
         Region.Builder next = moved().toBuilder().setPeers(1, added);
-        assertThatThrownBy(() -> tell(next.build(), 0, 0))
+        assertThatThrownBy(() -> sendHeartbeat(next.build(), 0, 0))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
-                .hasMessage(why);
+                .hasMessage(message);
     }
 
     private static Peer peer(long id, long storeId) {
@@ -249,11 +253,11 @@ class RegionsTest {
     }
 
     @Test
-    void refusesReportsThatCannotBeTrue() {
+    void rejectsInconsistentHeartbeats() {
         splitAt("m");
-        assertThatThrownBy(() -> tell(region(9, "", "", 1), 0, 0))
+        assertThatThrownBy(() -> sendHeartbeat(region(9, "", "", 1), 0, 0))
                 .isInstanceOf(PlacementDriverException.NotFound.class)
-                .hasMessage("no region 9 is known");
+                .hasMessage("region 9 does not exist");
         assertThatThrownBy(() ->
                         driver.regionHeartbeat(
                                 report(driver.clusterId(), LEFT, 0, 0).toBuilder()
@@ -261,8 +265,9 @@ class RegionsTest {
                                         .build()))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
                 .hasMessage("region 1: its leader is not one of its peers");
-        assertThatThrownBy(() -> tell(region(1, "", "n", 1), 0, 0))
+        assertThatThrownBy(() -> sendHeartbeat(region(1, "", "n", 1), 0, 0))
                 .isInstanceOf(PlacementDriverException.InvalidRequest.class)
-                .hasMessage("region 1: another descriptor is known under the same epoch");
+                .hasMessage(
+                        "region 1: the descriptor differs from the stored one but has the same epoch");
     }
 }

@@ -12,7 +12,7 @@ import io.flaredb.rpc.UuidBytes;
 import java.util.UUID;
 import java.util.stream.Stream;
 
-/** Requests that tests send, as a well-behaved store would. */
+/** Builds valid placement driver requests for tests. */
 public final class Requests {
     private Requests() {}
 
@@ -40,7 +40,7 @@ public final class Requests {
                 .build();
     }
 
-    /** A region of epoch 1/1 with one peer, numbered as the region is. */
+    /** Returns a region at epoch 1/1 with one peer, whose ID equals the region ID. */
     public static Region region(long id, String start, String end, long storeId) {
         return Region.newBuilder()
                 .setId(id)
@@ -51,7 +51,7 @@ public final class Requests {
                 .build();
     }
 
-    /** From the region's first peer, which says it is the leader. */
+    /** Returns a region heartbeat that names the first peer as the leader. */
     public static RegionHeartbeatRequest report(
             long clusterId, Region region, long term, long appliedIndex) {
         return RegionHeartbeatRequest.newBuilder()

@@ -21,12 +21,15 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Stores that come to the address of another: three stores with a region, the third is lost. */
+/**
+ * Tests address takeover, replacement and removal of stores. Each test starts with one region on
+ * three stores.
+ */
 class StoreReplacementTest {
     private static final long NOW = 1_800_000_000_000L;
     private static final long ELEVEN_SECONDS = Duration.ofSeconds(11).toNanos();
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private final AtomicLong millis = new AtomicLong(NOW);
     private final AtomicLong nanos = new AtomicLong(Long.MAX_VALUE - 1); // about to wrap
@@ -51,15 +54,17 @@ class StoreReplacementTest {
     private void open() {
         driver =
                 PlacementDriver.open(
-                        folder, new PlacementDriverOptions(millis::get, nanos::get), failure -> {});
+                        directory,
+                        new PlacementDriverOptions(millis::get, nanos::get),
+                        failure -> {});
     }
 
     private long registerNew(long number, String address) {
         return driver.registerStore(register(new UUID(number, number), address)).getStoreId();
     }
 
-    /** Eleven seconds in which only these are heard of, each second. */
-    private void passWithOnly(long... stores) {
+    /** Advances the clocks by 11 seconds, during which only the given stores send heartbeats. */
+    private void advanceWithHeartbeatsFrom(long... stores) {
         for (int second = 0; second < 11; second++) {
             nanos.addAndGet(ELEVEN_SECONDS / 11);
             millis.addAndGet(1_000);
@@ -69,13 +74,13 @@ class StoreReplacementTest {
         }
     }
 
-    /** The region's leader, on store 1, tells how it is. */
-    private RegionHeartbeatResponse report(Region as) {
+    /** Sends a region heartbeat from the leader on store 1. */
+    private RegionHeartbeatResponse report(Region descriptor) {
         return driver.regionHeartbeat(
                 RegionHeartbeatRequest.newBuilder()
                         .setClusterId(driver.clusterId())
-                        .setRegion(as)
-                        .setLeader(as.getPeers(0))
+                        .setRegion(descriptor)
+                        .setLeader(descriptor.getPeers(0))
                         .setTerm(1)
                         .build());
     }
@@ -90,15 +95,16 @@ class StoreReplacementTest {
     }
 
     @Test
-    void refusesTheAddressOfAStoreThatIsUp() {
+    void rejectsAddressOfLiveStore() {
         millis.addAndGet(2_500);
         assertThatThrownBy(() -> registerNew(4, "127.0.0.1:3"))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class)
                 .hasMessage(
-                        "address 127.0.0.1:3 is registered to store 3, which has other data and was"
-                                + " heard of 2.5 s ago: start with that store's data folder, or"
-                                + " serve at another address, or, if its data is lost, try again"
-                                + " once it has not been heard of for 10 s");
+                        "address 127.0.0.1:3 is registered to store 3, which has a"
+                                + " different data directory and sent a heartbeat 2.5 s ago:"
+                                + " start with that store's data directory or use a different"
+                                + " address. If its data is lost, retry after it has missed"
+                                + " heartbeats for 10 s");
         assertThatThrownBy(() -> registerNew(2, "127.0.0.1:3"))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
         assertThat(addressOf(2)).isEqualTo("127.0.0.1:2");
@@ -106,30 +112,30 @@ class StoreReplacementTest {
     }
 
     @Test
-    void forgetsAStoreThatIsGoneAndNeverGivesItsIdAgain() {
+    void removesUnusedStoreAndNeverReusesItsId() {
         registerNew(4, "127.0.0.1:4");
-        passWithOnly(1, 2, 4);
-        assertInUse(3, "store 3 holds a replica of region 1: remove that first");
+        advanceWithHeartbeatsFrom(1, 2, 4);
+        assertInUse(3, "store 3 holds a replica of region 1: remove the replica first");
         assertInUse(
                 4,
-                "store 4 may still run: stop its server, and try again when it has been silent for"
-                        + " ten seconds, while others were heard of");
-        passWithOnly(1, 2);
+                "store 4 may still be running: stop it, and retry after it has missed"
+                        + " heartbeats for 10 s while other stores are up");
+        advanceWithHeartbeatsFrom(1, 2);
         assertThat(registerNew(5, "127.0.0.1:4")).isEqualTo(5);
-        passWithOnly(1, 2);
-        assertInUse(5, "store 5 has taken the place of store 4: remove that first");
+        advanceWithHeartbeatsFrom(1, 2);
+        assertInUse(5, "store 5 replaces store 4: remove the replaced store first");
 
         assertInUse(
                 4,
-                "store 4 may be needed by region 1, whose leader was not heard of for ten seconds:"
-                        + " see to that first");
+                "store 4 may be needed by region 1, whose leader has sent no"
+                        + " heartbeat for 10 s: restore the region first");
         report(region);
         driver.removeStore(4);
         driver.removeStore(5);
         driver.removeStore(5);
-        assertThatThrownBy(() -> driver.hear(heartbeat(driver.clusterId(), 5)))
+        assertThatThrownBy(() -> driver.markStoreUp(heartbeat(driver.clusterId(), 5)))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class)
-                .hasMessage("store 5 was removed: its data folder can be used no more");
+                .hasMessage("store 5 was removed; its data directory cannot be used again");
         driver.close();
         open();
 
@@ -142,45 +148,45 @@ class StoreReplacementTest {
         assertThat(registerNew(5, "127.0.0.1:4")).isEqualTo(6);
     }
 
-    private void assertInUse(long store, String why) {
+    private void assertInUse(long store, String message) {
         assertThatThrownBy(() -> driver.removeStore(store))
                 .isInstanceOf(PlacementDriverException.StoreInUse.class)
-                .hasMessage(why);
+                .hasMessage(message);
     }
 
     @Test
-    void takesNoStoreForSilentWhoseHeartbeatsWaitForTheDisk() {
-        passWithOnly(1, 2);
-        driver.hear(heartbeat(driver.clusterId(), 3));
+    void storeIsNotDownWhileItsHeartbeatWaitsForDisk() {
+        advanceWithHeartbeatsFrom(1, 2);
+        driver.markStoreUp(heartbeat(driver.clusterId(), 3));
         assertThatThrownBy(() -> registerNew(4, "127.0.0.1:3"))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
     }
 
     @Test
-    void takesNoStoreForSilentThatHadNoTimeToBeHeardOf() {
+    void storeIsNotDownImmediatelyAfterPdRestart() {
         nanos.addAndGet(ELEVEN_SECONDS);
         driver.close();
         open();
         assertThat(driver.store(3).getState()).isEqualTo(StoreState.STORE_STATE_DISCONNECTED);
         assertThatThrownBy(() -> registerNew(4, "127.0.0.1:3"))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
-        passWithOnly(1, 2);
+        advanceWithHeartbeatsFrom(1, 2);
         assertThat(registerNew(4, "127.0.0.1:3")).isEqualTo(4);
     }
 
     @Test
-    void takesNoStoreForSilentAfterAWhileInWhichItHeardNobody() {
-        passWithOnly(1, 2, 3);
+    void storeIsNotDownImmediatelyAfterPdPause() {
+        advanceWithHeartbeatsFrom(1, 2, 3);
         nanos.addAndGet(ELEVEN_SECONDS);
         assertThatThrownBy(() -> registerNew(4, "127.0.0.1:3"))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class);
-        passWithOnly(1, 2);
+        advanceWithHeartbeatsFrom(1, 2);
         assertThat(registerNew(4, "127.0.0.1:3")).isEqualTo(4);
     }
 
     @Test
-    void aNewStoreTakesTheAddressAndThePlaceOfASilentOneForGood() {
-        passWithOnly(1, 2);
+    void newStoreDurablyReplacesDownStoreAtSameAddress() {
+        advanceWithHeartbeatsFrom(1, 2);
         assertThat(registerNew(4, "127.0.0.1:3")).isEqualTo(4);
         driver.close();
         open();
@@ -191,7 +197,7 @@ class StoreReplacementTest {
     }
 
     @Test
-    void takesAnyLeaderOnceAStoreHasLostWhatItHad() {
+    void resetsLeaderAndTermAfterDataLoss() {
         var known = register(new UUID(1, 1), "127.0.0.1:1").toBuilder();
         driver.registerStore(known.setLogPosition(10).build());
         report(region);
@@ -204,34 +210,35 @@ class StoreReplacementTest {
     }
 
     @Test
-    void refusesAnEmptyStoreInPlaceOfOneThatARegionCannotDoWithout() {
-        Region two = changed(region.toBuilder().removePeers(1)); // of stores 1 and 3
+    void rejectsReplacementOfStoreNeededForQuorum() {
+        Region two = changed(region.toBuilder().removePeers(1)); // peers on stores 1 and 3
         report(two);
-        passWithOnly(1, 2);
+        advanceWithHeartbeatsFrom(1, 2);
 
         assertThatThrownBy(() -> registerNew(4, "127.0.0.1:3"))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
                 .hasMessageContaining(
-                        "address 127.0.0.1:3 is that of store 3, without which region 1 has no"
-                                + " majority: start with that store's data folder");
+                        "address 127.0.0.1:3 is registered to store 3, and region 1"
+                                + " has no quorum without that store: start with its data"
+                                + " directory");
         assertThat(registerNew(4, "127.0.0.1:4")).isEqualTo(4);
         assertThat(registerNew(3, "127.0.0.1:3")).isEqualTo(3);
     }
 
     @Test
-    void refusesTheSecondEmptyStoreWhereTwoOfThreeAreLost() {
-        passWithOnly(1);
+    void rejectsSecondReplacementWhenTwoOfThreeStoresAreLost() {
+        advanceWithHeartbeatsFrom(1);
         assertThat(registerNew(4, "127.0.0.1:2")).isEqualTo(4);
 
         assertThatThrownBy(() -> registerNew(5, "127.0.0.1:3"))
                 .isInstanceOf(PlacementDriverException.WrongCluster.class)
-                .hasMessageContaining("has no majority");
+                .hasMessageContaining("has no quorum");
     }
 
     @Test
-    void tellsTheLeaderToReplaceThePeerUntilItIsDone() {
+    void repeatsReplaceInstructionUntilComplete() {
         assertThat(report(region).hasReplace()).isFalse();
-        passWithOnly(1, 2);
+        advanceWithHeartbeatsFrom(1, 2);
         assertThat(report(region).hasReplace()).isFalse();
         registerNew(4, "127.0.0.1:3");
 
@@ -250,9 +257,9 @@ class StoreReplacementTest {
     }
 
     @Test
-    void asksNothingOfALeaderOfThePast() {
+    void sendsNoInstructionToStaleLeader() {
         report(region);
-        passWithOnly(1, 2);
+        advanceWithHeartbeatsFrom(1, 2);
         registerNew(4, "127.0.0.1:3");
         var old =
                 RegionHeartbeatRequest.newBuilder()
@@ -264,26 +271,27 @@ class StoreReplacementTest {
     }
 
     @Test
-    void replacesNothingWhileTheNewStoreIsGone() {
-        passWithOnly(1, 2);
+    void pausesReplacementWhileNewStoreIsDown() {
+        advanceWithHeartbeatsFrom(1, 2);
         registerNew(4, "127.0.0.1:3");
-        passWithOnly(1, 2);
+        advanceWithHeartbeatsFrom(1, 2);
         assertThat(report(region).hasReplace()).isFalse();
-        passWithOnly(1, 2, 4);
+        advanceWithHeartbeatsFrom(1, 2, 4);
         assertThat(report(region).hasReplace()).isTrue();
     }
 
     @Test
-    void aReplacedStoreThatNeverStoppedIsRefusedAndReplacedAllTheSame() {
-        passWithOnly(1, 2);
+    void rejectsHeartbeatFromReplacedStoreAndContinuesReplacement() {
+        advanceWithHeartbeatsFrom(1, 2);
         registerNew(4, "127.0.0.1:3");
-        passWithOnly(1, 2, 4);
+        advanceWithHeartbeatsFrom(1, 2, 4);
 
         assertThatThrownBy(() -> driver.storeHeartbeat(heartbeat(driver.clusterId(), 3)))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class)
                 .hasMessage(
-                        "store 3 was silent, and store 4 has taken its address 127.0.0.1:3 and its"
-                                + " place: start it again at another address, or not at all");
+                        "store 3 missed its heartbeats and was replaced by store 4 at"
+                                + " 127.0.0.1:3; restart it at a different address or"
+                                + " decommission it");
         assertThat(driver.store(3).getState()).isEqualTo(StoreState.STORE_STATE_DISCONNECTED);
         assertThat(report(region).getReplace().getRemove()).isEqualTo(region.getPeers(2));
 
@@ -293,48 +301,51 @@ class StoreReplacementTest {
     }
 
     @Test
-    void theNewestInARowOfLostStoresGetsThePeer() {
-        passWithOnly(1, 2);
+    void movesPeerToLastStoreInReplacementChain() {
+        advanceWithHeartbeatsFrom(1, 2);
         registerNew(4, "127.0.0.1:3");
-        passWithOnly(1, 2);
+        advanceWithHeartbeatsFrom(1, 2);
         registerNew(5, "127.0.0.1:3");
         assertThat(report(region).getReplace().getAdd().getStoreId()).isEqualTo(5);
     }
 
     @Test
-    void aReplacedStoreThatComesBackWithItsDataKeepsItsPeers() {
-        passWithOnly(1, 2);
+    void replacedStoreKeepsPeersWhenItRegistersAgain() {
+        advanceWithHeartbeatsFrom(1, 2);
         registerNew(4, "127.0.0.1:3");
         assertThat(registerNew(3, "127.0.0.1:9")).isEqualTo(3);
-        passWithOnly(1, 2, 4);
+        advanceWithHeartbeatsFrom(1, 2, 4);
         assertThat(report(region).hasReplace()).isFalse();
         assertThat(driver.store(3).getReplacedBy()).isZero();
         assertThat(addressOf(3)).isEqualTo("127.0.0.1:9");
         assertThat(addressOf(4)).isEqualTo("127.0.0.1:3");
     }
 
-    /** Started with an empty folder by mistake, say while a disk was not mounted. */
+    /**
+     * The store was started with an empty directory by mistake, for example while its disk was
+     * unmounted.
+     */
     @Test
-    void aStoreThatComesBackToItsAddressGetsThePeersOfTheOneInItsPlace() {
-        passWithOnly(1, 2);
+    void movesPeersBackWhenReplacedStoreReturnsToItsAddress() {
+        advanceWithHeartbeatsFrom(1, 2);
         registerNew(4, "127.0.0.1:3");
-        Peer inItsPlace = Peer.newBuilder().setId(4).setStoreId(4).build();
-        Region replaced = changed(region.toBuilder().removePeers(2).addPeers(inItsPlace));
+        Peer successor = Peer.newBuilder().setId(4).setStoreId(4).build();
+        Region replaced = changed(region.toBuilder().removePeers(2).addPeers(successor));
         report(replaced);
-        passWithOnly(1, 2);
+        advanceWithHeartbeatsFrom(1, 2);
         registerNew(3, "127.0.0.1:3");
-        passWithOnly(1, 2, 3);
+        advanceWithHeartbeatsFrom(1, 2, 3);
 
         var replace = report(replaced).getReplace();
 
-        assertThat(replace.getRemove()).isEqualTo(inItsPlace);
+        assertThat(replace.getRemove()).isEqualTo(successor);
         assertThat(replace.getAdd().getStoreId()).isEqualTo(3);
         assertThat(driver.store(3).getReplacedBy()).isZero();
     }
 
     @Test
-    void aKnownStoreThatMovesToASilentOnesAddressTakesTheAddressOnly() {
-        passWithOnly(1, 2);
+    void existingStoreTakesOverAddressWithoutPeers() {
+        advanceWithHeartbeatsFrom(1, 2);
         assertThat(registerNew(2, "127.0.0.1:3")).isEqualTo(2);
         assertThat(addressOf(3)).isEmpty();
         assertThat(report(region).hasReplace()).isFalse();

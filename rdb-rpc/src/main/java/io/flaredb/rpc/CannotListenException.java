@@ -1,8 +1,8 @@
 package io.flaredb.rpc;
 
 /**
- * The server could not listen on its address, say because another process does. The message is one
- * line that names the address and the reason.
+ * Thrown when a server cannot bind its address, for example because the port is in use. The message
+ * is a single line with the address and the reason.
  */
 public final class CannotListenException extends RuntimeException {
     private static final long serialVersionUID = 1L;

@@ -8,8 +8,9 @@ import io.grpc.ServerCallHandler;
 import io.grpc.ServerInterceptor;
 
 /**
- * Answers the opening of a stream at once. gRPC sends a stream's headers with its first answer, but
- * some clients, tonic's for example, send no request before they have them.
+ * Sends the response headers as soon as a bidirectional stream opens. By default gRPC sends them
+ * with the first response, but some clients, such as tonic, wait for the headers before they send a
+ * request.
  */
 final class EagerHeadersInterceptor implements ServerInterceptor {
     @Override
@@ -22,8 +23,9 @@ final class EagerHeadersInterceptor implements ServerInterceptor {
         return next.startCall(
                 new SimpleForwardingServerCall<>(call) {
                     @Override
-                    public void sendHeaders(Metadata late) {
-                        // They are sent, and nobody here has any of their own.
+                    public void sendHeaders(Metadata ignored) {
+                        // The headers have already been sent, and no FlareDB service sets custom
+                        // headers.
                     }
                 },
                 headers);

@@ -9,8 +9,8 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The threads that serve the connections of an {@link RpcServer}: each connection has one of them,
- * on which its calls arrive and its answers are sent. Thread-safe.
+ * The Netty event loops of an {@link RpcServer}. Each connection is assigned to one loop, which
+ * receives its requests and sends its responses. Thread-safe.
  */
 public final class EventLoops implements AutoCloseable {
     private static final int LOOPS = 2 * Runtime.getRuntime().availableProcessors();
@@ -28,10 +28,10 @@ public final class EventLoops implements AutoCloseable {
     }
 
     /**
-     * The loop that the caller runs on. What it is given runs there, one after the other, in the
-     * order given, after what the loop is at now.
+     * Returns the event loop of the calling thread. Tasks submitted to it run sequentially, in
+     * submission order, after the current task.
      *
-     * @throws IllegalStateException if the caller runs on none of these
+     * @throws IllegalStateException if the calling thread is not one of these event loops
      */
     public Executor current() {
         for (EventExecutor loop : group) {
@@ -42,7 +42,7 @@ public final class EventLoops implements AutoCloseable {
         throw new IllegalStateException("not on an event loop: " + Thread.currentThread());
     }
 
-    /** To be closed after the server. What was given to a loop still runs. */
+    /** Shuts the loops down; tasks already submitted still run. Close the server first. */
     @Override
     public void close() {
         group.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS);

@@ -18,38 +18,55 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Bounds the memory that clients' requests take until they are answered, over all connections. gRPC
- * takes in whatever is sent, as many messages of the largest size at once as there are calls; so a
- * request is refused with RESOURCE_EXHAUSTED while it arrives, as soon as there is no room for more
- * of it.
+ * Limits the total memory held by in-flight client requests across all connections.
  *
- * <p>One that is alone has room whatever its size. Up to {@value #UNCOUNTED_BYTES} bytes of each
- * are not counted. What comes on a stream counts until it is whole, and then belongs to who reads
- * the stream; of these only messages of more than {@value #LARGE_BYTES} bytes are refused, since
- * with one goes its stream and all that is under way there. Thread-safe.
+ * <p>gRPC has no such limit: it buffers one message of the maximum size for every open call. This
+ * class counts bytes as they arrive and fails a request with RESOURCE_EXHAUSTED as soon as it would
+ * exceed the limit.
+ *
+ * <ul>
+ *   <li>A request is always admitted if no other request is being counted.
+ *   <li>Requests of up to {@value #UNCOUNTED_BYTES} bytes are not counted.
+ *   <li>A unary request is counted until its call closes. A stream message is counted until it has
+ *       fully arrived; the stream's handler accounts for it after that.
+ *   <li>On a stream, only messages larger than {@value #LARGE_BYTES} bytes are rejected, because a
+ *       rejection closes the stream and fails every request in flight on it.
+ * </ul>
+ *
+ * <p>Thread-safe.
  */
 final class InboundMemoryLimiter extends ServerStreamTracer.Factory implements ServerInterceptor {
-    /** gRPC itself takes more for a call, and what is small need not share a counter. */
+    /**
+     * Below this size, gRPC's own per-call overhead dominates. Skipping small requests also avoids
+     * contention on the shared counter.
+     */
     private static final int UNCOUNTED_BYTES = 4 * 1024;
 
-    /** Others have half as much room again: large ones must not keep small ones out. */
+    /**
+     * Requests up to this size may exceed the limit by 50%, so large requests cannot starve them.
+     */
     private static final int LARGE_BYTES = 512 * 1024;
 
-    /** A trailer by which gRPC's clients know that they may repeat a call, and when (gRFC A6). */
-    private static final Metadata.Key<String> COME_AGAIN_MILLIS =
+    /**
+     * The trailer that tells a gRPC client that it may retry the call, and after what delay (gRFC
+     * A6).
+     */
+    private static final Metadata.Key<String> RETRY_PUSHBACK_MILLIS =
             Metadata.Key.of("grpc-retry-pushback-ms", Metadata.ASCII_STRING_MARSHALLER);
 
-    private static final Context.Key<Request> OF_CALL = Context.key("arriving-request");
+    private static final Context.Key<RequestTracer> TRACER = Context.key("arriving-request");
 
     private static final ServerStreamTracer UNLIMITED = new ServerStreamTracer() {};
 
     private final AtomicLong bytes = new AtomicLong();
-    private final Map<String, MethodDescriptor<?, ?>> methods; // by their full names
+    private final Map<String, MethodDescriptor<?, ?>> methods; // by full method name
     private final long maxBytes;
-    private final StatusRuntimeException tooMuch;
+    private final StatusRuntimeException limitExceeded;
 
     /**
-     * @param services those of clients; what comes to others is not limited
+     * Creates a limiter.
+     *
+     * @param services the client-facing services; requests to other services are not limited
      */
     InboundMemoryLimiter(Collection<ServiceDescriptor> services, long maxBytes) {
         this.methods =
@@ -59,10 +76,10 @@ final class InboundMemoryLimiter extends ServerStreamTracer.Factory implements S
                                 Collectors.toUnmodifiableMap(
                                         MethodDescriptor::getFullMethodName, Function.identity()));
         this.maxBytes = maxBytes;
-        this.tooMuch =
+        this.limitExceeded =
                 Status.RESOURCE_EXHAUSTED
                         .withDescription(
-                                "more than %d bytes of large requests are on their way to this server"
+                                "server is overloaded: more than %d bytes of large requests are in flight"
                                         .formatted(maxBytes))
                         .asRuntimeException();
     }
@@ -70,87 +87,93 @@ final class InboundMemoryLimiter extends ServerStreamTracer.Factory implements S
     @Override
     public ServerStreamTracer newServerStreamTracer(String method, Metadata headers) {
         MethodDescriptor<?, ?> limited = methods.get(method);
-        return limited == null ? UNLIMITED : new Request(limited.getType().clientSendsOneMessage());
+        return limited == null
+                ? UNLIMITED
+                : new RequestTracer(limited.getType().clientSendsOneMessage());
     }
 
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
-        Request request = OF_CALL.get();
+        RequestTracer request = TRACER.get();
         if (request != null) {
             request.call = call;
         }
         return next.startCall(call, headers);
     }
 
-    /** Of one call, or one message of a stream after the other; on its connection's event loop. */
-    private final class Request extends ServerStreamTracer {
-        private final boolean isAlone;
+    /**
+     * Tracks a unary request, or the current message of a stream. Runs on the connection's event
+     * loop.
+     */
+    private final class RequestTracer extends ServerStreamTracer {
+        private final boolean isUnary;
         private @Nullable ServerCall<?, ?> call;
-        private long arrived;
-        private long counted;
+        private long receivedBytes;
+        private long countedBytes;
 
-        Request(boolean isAlone) {
-            this.isAlone = isAlone;
+        RequestTracer(boolean isUnary) {
+            this.isUnary = isUnary;
         }
 
         @Override
         public Context filterContext(Context context) {
-            return context.withValue(OF_CALL, this);
+            return context.withValue(TRACER, this);
         }
 
         @Override
-        public void inboundWireSize(long more) {
-            arrived += more;
-            if (arrived <= UNCOUNTED_BYTES) {
+        public void inboundWireSize(long deltaBytes) {
+            receivedBytes += deltaBytes;
+            if (receivedBytes <= UNCOUNTED_BYTES) {
                 return;
             }
-            long all = bytes.addAndGet(arrived - counted);
-            counted = arrived;
-            boolean isLarge = arrived > LARGE_BYTES;
-            long room = isLarge ? maxBytes : maxBytes + maxBytes / 2;
-            if (all > room && all > arrived && (isLarge || isAlone)) {
-                throw tooMuch; // ends the call, as gRPC does with a message that is too large
+            long totalBytes = bytes.addAndGet(receivedBytes - countedBytes);
+            countedBytes = receivedBytes;
+            boolean isLarge = receivedBytes > LARGE_BYTES;
+            long limit = isLarge ? maxBytes : maxBytes + maxBytes / 2;
+            if (totalBytes > limit && totalBytes > receivedBytes && (isLarge || isUnary)) {
+                throw limitExceeded; // gRPC fails the call, as it does for an oversized message.
             }
         }
 
         @Override
         public void inboundMessageRead(int number, long wireBytes, long plainBytes) {
-            if (!isAlone) {
-                forget();
+            if (!isUnary) {
+                release();
             }
         }
 
         @Override
         public void streamClosed(Status status) {
-            forget();
+            release();
             if (call != null && status.getCode() == Status.Code.RESOURCE_EXHAUSTED) {
                 Metadata trailers = new Metadata();
-                // Not for its size, say, nor with others that may have happened.
-                if (status == tooMuch.getStatus() && isAlone) {
-                    trailers.put(COME_AGAIN_MILLIS, "20");
+                // Allow a retry only if this limiter rejected a unary call. An oversized message
+                // would fail again, and earlier requests on a stream may have been applied.
+                if (status == limitExceeded.getStatus() && isUnary) {
+                    trailers.put(RETRY_PUSHBACK_MILLIS, "20");
                 }
                 closeBeforeReset(call, status, trailers);
             }
         }
 
-        private void forget() {
-            bytes.addAndGet(-counted);
-            arrived = 0;
-            counted = 0;
+        private void release() {
+            bytes.addAndGet(-countedBytes);
+            receivedBytes = 0;
+            countedBytes = 0;
         }
     }
 
     /**
-     * gRPC, left alone, would only say why it refuses a message. Then it drops what still comes,
-     * and tells nobody that there is room for more: a client that has sent all it has to say would
-     * keep the rest for ever. Where the answer has gone before, it resets the stream too.
+     * Closes the call explicitly so that gRPC also resets the HTTP/2 stream. Otherwise gRPC sends
+     * only the status and discards further data without sending window updates, so the client would
+     * hold its unsent data forever.
      */
     private static void closeBeforeReset(ServerCall<?, ?> call, Status status, Metadata trailers) {
         try {
             call.close(status, trailers);
         } catch (IllegalStateException e) {
-            // It is closed: the status is the service's own.
+            // The service has already closed the call with its own status.
         }
     }
 }

@@ -3,13 +3,16 @@ package io.flaredb.rpc;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** Keeps what happens again and again from filling logs: once a minute is enough. Thread-safe. */
+/** Limits a recurring log message to once per minute. Thread-safe. */
 public final class LogRateLimiter {
     private static final long MINUTE_NANOS = TimeUnit.MINUTES.toNanos(1);
 
     private final AtomicLong lastNanos = new AtomicLong(System.nanoTime() - MINUTE_NANOS);
 
-    /** Whether to tell it this time; counts as told then. */
+    /**
+     * Returns whether the caller should log now. After returning true, it returns false for one
+     * minute.
+     */
     public boolean isDue() {
         long last = lastNanos.get();
         long now = System.nanoTime();

@@ -12,17 +12,18 @@ import java.io.InputStream;
 import java.io.UncheckedIOException;
 
 /**
- * Bounds what becomes of a request in memory: a part of two bytes, say an empty command, becomes an
- * object of fifty, so that one message of the largest size could fill the heap.
+ * A request marshaller that limits the number of top-level protobuf elements that are parsed.
  *
- * <p>Of a message with more than {@value #MAX_PARTS} parts only so many are read. That is more than
- * any call takes: it is refused for their number, by whoever refuses others for theirs. Parts of
- * parts are not counted: no client has reason to send many.
+ * <p>A 2-byte element, such as an empty command, becomes an object of about 50 bytes, so a single
+ * message of the maximum size could exhaust the heap. Only the first {@value #MAX_ELEMENTS}
+ * elements are parsed. That is more than any RPC accepts, so request validation then rejects the
+ * truncated message for its element count. Nested elements are not counted, because no valid
+ * request has many.
  */
 final class MessageElementLimit<Q> implements Marshaller<Q> {
-    static final int MAX_PARTS = 100_000;
+    static final int MAX_ELEMENTS = 100_000;
 
-    /** Smaller ones cannot become large. */
+    /** Messages up to this size cannot expand enough to matter and are not inspected. */
     private static final int SMALL_BYTES = 256 * 1024;
 
     private final Marshaller<Q> parser;
@@ -31,7 +32,7 @@ final class MessageElementLimit<Q> implements Marshaller<Q> {
         this.parser = parser;
     }
 
-    /** The same service with the limit on all that it is sent. */
+    /** Returns the service with the limit applied to the requests of all its methods. */
     static ServerServiceDefinition on(ServerServiceDefinition service) {
         var descriptor =
                 ServiceDescriptor.newBuilder(service.getServiceDescriptor().getName())
@@ -43,14 +44,15 @@ final class MessageElementLimit<Q> implements Marshaller<Q> {
         return limited.build();
     }
 
-    private static <Q, R> ServerMethodDefinition<Q, R> limited(ServerMethodDefinition<Q, R> whole) {
-        var method = whole.getMethodDescriptor();
+    private static <Q, R> ServerMethodDefinition<Q, R> limited(
+            ServerMethodDefinition<Q, R> original) {
+        var method = original.getMethodDescriptor();
         return ServerMethodDefinition.create(
                 method.toBuilder(
                                 new MessageElementLimit<>(method.getRequestMarshaller()),
                                 method.getResponseMarshaller())
                         .build(),
-                whole.getServerCallHandler());
+                original.getServerCallHandler());
     }
 
     @Override
@@ -63,34 +65,34 @@ final class MessageElementLimit<Q> implements Marshaller<Q> {
         try {
             return message.available() <= SMALL_BYTES
                     ? parser.parse(message)
-                    : parser.parse(firstParts(message));
+                    : parser.parse(truncate(message));
         } catch (IOException e) {
-            throw new UncheckedIOException("a message in memory cannot be read", e);
+            throw new UncheckedIOException("cannot read a buffered request message", e);
         }
     }
 
-    private static InputStream firstParts(InputStream message) throws IOException {
+    private static InputStream truncate(InputStream message) throws IOException {
         message.mark(Integer.MAX_VALUE);
-        int bytes = lengthOfFirstParts(message);
+        int bytes = truncatedLength(message);
         message.reset();
         return bytes == message.available()
                 ? message
                 : new ByteArrayInputStream(message.readNBytes(bytes));
     }
 
-    /** All, where the message is none: the parser says so. */
-    private static int lengthOfFirstParts(InputStream message) throws IOException {
-        int all = message.available();
+    /** Returns the full length for a malformed message, so that the parser reports the error. */
+    private static int truncatedLength(InputStream message) throws IOException {
+        int fullLength = message.available();
         CodedInputStream in = CodedInputStream.newInstance(message);
         try {
-            for (int part = 0; part < MAX_PARTS; part++) {
+            for (int element = 0; element < MAX_ELEMENTS; element++) {
                 int tag = in.readTag();
                 if (tag == 0 || !in.skipField(tag)) {
-                    return all;
+                    return fullLength;
                 }
             }
         } catch (InvalidProtocolBufferException e) {
-            return all;
+            return fullLength;
         }
         return in.getTotalBytesRead();
     }

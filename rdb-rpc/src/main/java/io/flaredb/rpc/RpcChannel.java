@@ -4,23 +4,28 @@ import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import java.util.concurrent.TimeUnit;
 
-/** How one FlareDB server connects to another: in plaintext. */
+/** Creates the plaintext gRPC channels that FlareDB servers use to connect to each other. */
 public final class RpcChannel {
     private static final long KEEPALIVE_SECONDS = 10;
 
-    /** A host that does not say no: after that the next call may try anew. */
+    /**
+     * Bounds a connection attempt to a host that drops packets, so that the next call can retry.
+     */
     private static final int CONNECT_TIMEOUT_MILLIS = 2_000;
 
     private RpcChannel() {}
 
-    /** A channel that connects with its first call; the caller may add whose threads serve it. */
+    /**
+     * Returns a builder for a channel that connects on its first call. The caller may set the
+     * executor and the event loops.
+     */
     public static NettyChannelBuilder to(HostAndPort address) {
         return NettyChannelBuilder.forAddress(address.host(), address.port())
                 .usePlaintext()
-                .proxyDetector(target -> null) // else Java's HTTPS proxy, if it has one
+                .proxyDetector(target -> null) // Ignore the JVM's HTTPS proxy settings.
                 .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_TIMEOUT_MILLIS)
-                // A host that vanished without a word would else be noticed by nothing at all.
+                // Keepalive pings detect a host that disappeared without closing the connection.
                 .keepAliveTime(KEEPALIVE_SECONDS, TimeUnit.SECONDS)
-                .keepAliveWithoutCalls(true); // nor one that took a connection and never greeted
+                .keepAliveWithoutCalls(true); // Also detects a stalled HTTP/2 handshake.
     }
 }

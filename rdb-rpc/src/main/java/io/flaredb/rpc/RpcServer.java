@@ -25,53 +25,65 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A plaintext gRPC server on Netty with the health and reflection (v1) services beside its own.
+ * A plaintext gRPC server on Netty that adds the health and reflection (v1) services to the
+ * services it is given.
  *
- * <p>Handlers run on the event loop ({@code directExecutor}): they must not block, and hand
- * anything that waits for a disk or a lock to a bounded queue of their own. Bytes on the port that
- * are not HTTP/2 close their connection and nothing else.
+ * <p>Handlers run on the event loop ({@code directExecutor}) and must not block. They must dispatch
+ * work that waits for a disk or a lock to their own bounded queue. Input that is not valid HTTP/2
+ * closes only the connection that sent it.
  *
- * <p>A graceful stop is three steps: {@link #stopAccepting()}, then the owner ends the streams it
- * keeps open (gRPC would wait for them for ever), then {@link #close()}. Thread-safe.
+ * <p>To shut down gracefully, call {@link #stopAccepting()}, close any long-lived streams (gRPC
+ * would wait for them indefinitely), and then call {@link #close()}. Thread-safe.
  */
 public final class RpcServer implements AutoCloseable {
-    /** Room for the largest batch of {@code SizeLimits} and what the messages around it take. */
+    /**
+     * The maximum request size: the largest batch that {@code SizeLimits} permits plus protobuf
+     * overhead.
+     */
     public static final int MAX_INBOUND_MESSAGE_BYTES = 32 * 1024 * 1024;
 
     private static final Logger LOG = LoggerFactory.getLogger(RpcServer.class);
 
     /**
-     * Most bytes of clients' large requests that arrive or wait for their answer; more are refused.
-     * Netty keeps whole read buffers for the parts of a message, up to four times their bytes.
+     * The limit for {@link InboundMemoryLimiter}. It is only an eighth of the heap because Netty
+     * retains entire read buffers for message fragments, which can take four times the message
+     * size.
      */
-    private static final long MAX_ARRIVING_BYTES =
+    private static final long MAX_IN_FLIGHT_BYTES =
             Math.max(MAX_INBOUND_MESSAGE_BYTES, Runtime.getRuntime().maxMemory() / 8);
 
-    /** How often a client may ping; a more frequent one is cut off. */
-    private static final Duration SHORTEST_KEEPALIVE = Duration.ofSeconds(5);
+    /**
+     * The minimum interval between a client's keepalive pings. A client that pings more often is
+     * disconnected.
+     */
+    private static final Duration MIN_CLIENT_KEEPALIVE = Duration.ofSeconds(5);
 
-    /** A connection that has not said hello in HTTP/2 by then is closed. */
-    private static final Duration HANDSHAKE_LIMIT = Duration.ofSeconds(10);
+    /** A connection that has not completed the HTTP/2 handshake within this time is closed. */
+    private static final Duration HANDSHAKE_TIMEOUT = Duration.ofSeconds(10);
 
     /**
-     * A client that is silent for so long is asked whether it is there, and may take as long to say
-     * so; then its connection is closed and its calls are over.
+     * The keepalive interval and timeout. The server pings a client that has been idle for this
+     * long. If the client does not respond within the same time, its connection is closed and its
+     * calls are cancelled.
      */
     private static final Duration KEEPALIVE = Duration.ofSeconds(10);
 
-    /** None: a message of some KiB could become one of the largest size. */
-    private static final DecompressorRegistry COMPRESSIONS =
+    /**
+     * Compression is disabled, because a few compressed KiB could expand to the maximum message
+     * size.
+     */
+    private static final DecompressorRegistry NO_DECOMPRESSORS =
             DecompressorRegistry.emptyInstance().with(Codec.Identity.NONE, false);
 
-    private static final Duration LAST_WAIT = Duration.ofSeconds(1);
+    private static final Duration FORCED_SHUTDOWN_TIMEOUT = Duration.ofSeconds(1);
 
     private final Server server;
     private final HealthStatusManager health;
     private final List<String> healthNames;
-    private final StreamRegistry openStreams;
-    private final StreamRegistry ofServers =
+    private final StreamRegistry builtInStreams;
+    private final StreamRegistry internalStreams =
             new StreamRegistry(Status.UNAVAILABLE.withDescription("the server is stopping"));
-    private final MutableHandlerRegistry later;
+    private final MutableHandlerRegistry internalServices;
     private final HostAndPort address;
     private final Duration grace;
     private final EventLoops loops;
@@ -81,14 +93,14 @@ public final class RpcServer implements AutoCloseable {
             Server server,
             HealthStatusManager health,
             List<String> healthNames,
-            StreamRegistry openStreams,
-            MutableHandlerRegistry later,
+            StreamRegistry builtInStreams,
+            MutableHandlerRegistry internalServices,
             HostAndPort address,
             Duration grace,
             EventLoops loops) {
         this.server = server;
-        this.openStreams = openStreams;
-        this.later = later;
+        this.builtInStreams = builtInStreams;
+        this.internalServices = internalServices;
         this.health = health;
         this.healthNames = List.copyOf(healthNames);
         this.address = address;
@@ -97,12 +109,12 @@ public final class RpcServer implements AutoCloseable {
     }
 
     /**
-     * Listens on {@code address} and takes calls at once; the health service answers NOT_SERVING
-     * until {@link #becomeReady()}.
+     * Starts a server that accepts calls immediately. The health service reports NOT_SERVING until
+     * {@link #becomeReady()} is called.
      *
-     * @param address port 0 takes any free port
-     * @param grace how long {@link #close()} waits for accepted calls
-     * @throws CannotListenException if the address is taken, not of this machine, or unknown
+     * @param address the listen address; port 0 selects a free port
+     * @param grace how long {@link #close()} waits for in-flight calls
+     * @throws CannotListenException if the address is in use, is not local, or cannot be resolved
      */
     public static RpcServer start(
             HostAndPort address, List<? extends BindableService> services, Duration grace) {
@@ -110,28 +122,29 @@ public final class RpcServer implements AutoCloseable {
     }
 
     /**
-     * The same on given loops, for services that have to know theirs.
+     * Starts a server on the given event loops, for services that need access to them.
      *
-     * @param loops closed with the server, or if there comes to be none
+     * @param loops closed when the server closes or fails to start
+     * @see #start(HostAndPort, List, Duration)
      */
     public static RpcServer start(
             HostAndPort address,
             List<? extends BindableService> services,
             Duration grace,
             EventLoops loops) {
-        return start(address, services, grace, loops, KEEPALIVE, MAX_ARRIVING_BYTES);
+        return start(address, services, grace, loops, KEEPALIVE, MAX_IN_FLIGHT_BYTES);
     }
 
-    /** The same with less patience and room, for tests. */
+    /** Starts a server with a custom keepalive and memory limit. Visible for tests. */
     static RpcServer start(
             HostAndPort address,
             List<? extends BindableService> services,
             Duration grace,
             EventLoops loops,
             Duration keepAlive,
-            long maxArrivingBytes) {
+            long maxInFlightBytes) {
         try {
-            return listen(address, services, grace, loops, keepAlive, maxArrivingBytes);
+            return listen(address, services, grace, loops, keepAlive, maxInFlightBytes);
         } catch (CannotListenException e) {
             loops.close();
             throw e;
@@ -144,7 +157,7 @@ public final class RpcServer implements AutoCloseable {
             Duration grace,
             EventLoops loops,
             Duration keepAlive,
-            long maxArrivingBytes) {
+            long maxInFlightBytes) {
         InetSocketAddress socketAddress = address.resolve();
         if (socketAddress.isUnresolved()) {
             throw new CannotListenException(address, "unknown host");
@@ -152,8 +165,8 @@ public final class RpcServer implements AutoCloseable {
         HealthStatusManager health = new HealthStatusManager();
         List<String> healthNames = new ArrayList<>();
         healthNames.add(HealthStatusManager.SERVICE_NAME_ALL_SERVICES);
-        StreamRegistry openStreams = new StreamRegistry(Status.OK);
-        MutableHandlerRegistry later = new MutableHandlerRegistry();
+        StreamRegistry builtInStreams = new StreamRegistry(Status.OK);
+        MutableHandlerRegistry internalServices = new MutableHandlerRegistry();
         NettyServerBuilder builder =
                 NettyServerBuilder.forAddress(socketAddress)
                         .bossEventLoopGroup(loops.group())
@@ -161,19 +174,19 @@ public final class RpcServer implements AutoCloseable {
                         .channelType(NioServerSocketChannel.class)
                         .directExecutor()
                         .maxInboundMessageSize(MAX_INBOUND_MESSAGE_BYTES)
-                        .decompressorRegistry(COMPRESSIONS)
+                        .decompressorRegistry(NO_DECOMPRESSORS)
                         .keepAliveTime(keepAlive.toMillis(), TimeUnit.MILLISECONDS)
                         .keepAliveTimeout(keepAlive.toMillis(), TimeUnit.MILLISECONDS)
-                        .permitKeepAliveTime(SHORTEST_KEEPALIVE.toMillis(), TimeUnit.MILLISECONDS)
+                        .permitKeepAliveTime(MIN_CLIENT_KEEPALIVE.toMillis(), TimeUnit.MILLISECONDS)
                         .permitKeepAliveWithoutCalls(true)
-                        .handshakeTimeout(HANDSHAKE_LIMIT.toMillis(), TimeUnit.MILLISECONDS)
-                        .fallbackHandlerRegistry(later)
+                        .handshakeTimeout(HANDSHAKE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                        .fallbackHandlerRegistry(internalServices)
                         .addService(
                                 ServerInterceptors.intercept(
-                                        health.getHealthService(), openStreams))
+                                        health.getHealthService(), builtInStreams))
                         .addService(
                                 ServerInterceptors.intercept(
-                                        ProtoReflectionServiceV1.newInstance(), openStreams));
+                                        ProtoReflectionServiceV1.newInstance(), builtInStreams));
         List<ServiceDescriptor> limited = new ArrayList<>();
         for (BindableService service : services) {
             ServerServiceDefinition definition = MessageElementLimit.on(service.bindService());
@@ -181,9 +194,9 @@ public final class RpcServer implements AutoCloseable {
             limited.add(definition.getServiceDescriptor());
             healthNames.add(definition.getServiceDescriptor().getName());
         }
-        InboundMemoryLimiter arriving = new InboundMemoryLimiter(limited, maxArrivingBytes);
-        builder.addStreamTracerFactory(arriving)
-                .intercept(arriving)
+        InboundMemoryLimiter memoryLimiter = new InboundMemoryLimiter(limited, maxInFlightBytes);
+        builder.addStreamTracerFactory(memoryLimiter)
+                .intercept(memoryLimiter)
                 .intercept(new EagerHeadersInterceptor());
         healthNames.forEach(name -> health.setStatus(name, ServingStatus.NOT_SERVING));
         Server server = builder.build();
@@ -196,60 +209,63 @@ public final class RpcServer implements AutoCloseable {
                 server,
                 health,
                 healthNames,
-                openStreams,
-                later,
+                builtInStreams,
+                internalServices,
                 address.withPort(server.getPort()),
                 grace,
                 loops);
     }
 
     /**
-     * Serves one more service, for other servers: its requests are taken in however many there are,
-     * and {@link #close()} ends its streams instead of waiting for them. Until now requests were
-     * answered UNIMPLEMENTED.
+     * Adds a service for server-to-server traffic; until then, its calls fail with UNIMPLEMENTED.
+     * The inbound memory limit does not apply to this service, and {@link #close()} closes its
+     * streams instead of waiting for them.
      */
     public void add(BindableService service) {
-        later.addService(
+        internalServices.addService(
                 ServerInterceptors.intercept(
-                        MessageElementLimit.on(service.bindService()), ofServers));
+                        MessageElementLimit.on(service.bindService()), internalStreams));
     }
 
-    /** The health service says SERVING from now on: for the process ("") and each service. */
+    /** Makes the health service report SERVING for the whole server ("") and for each service. */
     public void becomeReady() {
         healthNames.forEach(name -> health.setStatus(name, ServingStatus.SERVING));
     }
 
-    /** Where the server listens, with the real port. */
+    /** Returns the listen address with the port that was actually bound. */
     public HostAndPort address() {
         return address;
     }
 
     /**
-     * Takes no new connections and no new calls; the health service says NOT_SERVING. Streams of
-     * the health and reflection services end, watches with that word; other calls that were
-     * accepted go on. A second time does nothing.
+     * Stops accepting connections and calls, and makes the health service report NOT_SERVING.
+     * Health and reflection streams are closed; health watches receive the new status first. Other
+     * in-flight calls continue. Idempotent.
      */
     public void stopAccepting() {
         if (stopping.compareAndSet(false, true)) {
             health.enterTerminalState();
             server.shutdown();
-            openStreams.end();
+            builtInStreams.closeAll();
         }
     }
 
     /**
-     * Stops: no new calls, then waits for those accepted as long as the grace lasts, then cuts off
-     * what is left. A second time does nothing. An interrupt cuts the wait short and stays set.
+     * Stops accepting calls, waits up to the grace period for in-flight calls, and cancels those
+     * that remain. An interrupt ends the wait early and leaves the interrupt flag set. Idempotent.
      */
     @Override
     public void close() {
         stopAccepting();
-        ofServers.end();
+        internalStreams.closeAll();
         try {
             if (!server.awaitTermination(grace.toNanos(), TimeUnit.NANOSECONDS)) {
-                LOG.warn("calls still open {} after the stop began are cut off", grace);
+                LOG.warn(
+                        "cancelling calls that are still in flight after the shutdown"
+                                + " grace period of {}",
+                        grace);
                 server.shutdownNow();
-                server.awaitTermination(LAST_WAIT.toNanos(), TimeUnit.NANOSECONDS);
+                server.awaitTermination(FORCED_SHUTDOWN_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS);
             }
         } catch (InterruptedException e) {
             server.shutdownNow();
@@ -258,7 +274,10 @@ public final class RpcServer implements AutoCloseable {
         loops.close();
     }
 
-    /** Netty's native transport wraps the cause and words it as the C library does. */
+    /**
+     * Returns the root cause's message. Netty wraps bind errors, and their wording varies by
+     * transport.
+     */
     private static String reason(IOException failure) {
         String innermost = "unknown reason";
         for (Throwable t = failure; t != null; t = t.getCause()) {

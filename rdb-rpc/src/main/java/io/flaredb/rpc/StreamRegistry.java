@@ -12,19 +12,22 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * The streams of services that leave their end to the client, a health watch for example: a server
- * that stops would wait for them. Thread-safe.
+ * Tracks open streaming calls so that the server can close them at shutdown. Streams such as health
+ * watches are normally closed by the client and would otherwise delay a graceful shutdown.
+ * Thread-safe.
  */
 final class StreamRegistry implements ServerInterceptor {
-    private final Status end;
-    private final Set<Stream<?, ?>> open = ConcurrentHashMap.newKeySet();
-    private volatile boolean ended;
+    private final Status closeStatus;
+    private final Set<TrackedCall<?, ?>> open = ConcurrentHashMap.newKeySet();
+    private volatile boolean shutDown;
 
     /**
-     * @param end what clients are told when the server ends their streams
+     * Creates a registry.
+     *
+     * @param closeStatus the status that clients receive when the server closes their streams
      */
-    StreamRegistry(Status end) {
-        this.end = end;
+    StreamRegistry(Status closeStatus) {
+        this.closeStatus = closeStatus;
     }
 
     @Override
@@ -33,10 +36,10 @@ final class StreamRegistry implements ServerInterceptor {
         if (call.getMethodDescriptor().getType() == MethodType.UNARY) {
             return next.startCall(call, headers);
         }
-        Stream<Q, R> stream = new Stream<>(call);
+        TrackedCall<Q, R> stream = new TrackedCall<>(call);
         open.add(stream);
-        if (ended) { // or ending has missed this one
-            stream.end(end);
+        if (shutDown) { // A concurrent closeAll() may have missed this stream.
+            stream.close(closeStatus, new Metadata());
         }
         return new SimpleForwardingServerCallListener<>(next.startCall(stream, headers)) {
             @Override
@@ -53,42 +56,38 @@ final class StreamRegistry implements ServerInterceptor {
         };
     }
 
-    /** Ends all, and those that come later at once. */
-    void end() {
-        ended = true;
-        open.forEach(stream -> stream.end(end));
+    /** Closes all open streams. Streams that open later are closed immediately. */
+    void closeAll() {
+        shutDown = true;
+        open.forEach(stream -> stream.close(closeStatus, new Metadata()));
     }
 
-    /** Its service does not know that it has ended, and may go on sending. */
-    private static final class Stream<Q, R> extends SimpleForwardingServerCall<Q, R> {
-        private boolean over; // guarded by this, as a call is not thread-safe
+    /** A call that discards output after it is closed, because its service may keep sending. */
+    private static final class TrackedCall<Q, R> extends SimpleForwardingServerCall<Q, R> {
+        private boolean closed; // Guarded by this; ServerCall is not thread-safe.
 
-        Stream(ServerCall<Q, R> call) {
+        TrackedCall(ServerCall<Q, R> call) {
             super(call);
-        }
-
-        void end(Status status) {
-            close(status, new Metadata());
         }
 
         @Override
         public synchronized void sendHeaders(Metadata headers) {
-            if (!over) {
+            if (!closed) {
                 super.sendHeaders(headers);
             }
         }
 
         @Override
         public synchronized void sendMessage(R message) {
-            if (!over) {
+            if (!closed) {
                 super.sendMessage(message);
             }
         }
 
         @Override
         public synchronized void close(Status status, Metadata trailers) {
-            if (!over) {
-                over = true;
+            if (!closed) {
+                closed = true;
                 super.close(status, trailers);
             }
         }

@@ -3,7 +3,7 @@ package io.flaredb.rpc;
 import java.nio.ByteBuffer;
 import java.util.UUID;
 
-/** A UUID as 16 bytes, the more significant half first: on the wire and in records. */
+/** Encodes a UUID as 16 big-endian bytes, the format used in RPCs and on disk. */
 public final class UuidBytes {
     public static final int LENGTH = 16;
 
@@ -17,9 +17,9 @@ public final class UuidBytes {
     }
 
     /**
-     * The UUID that {@link #encode} made these bytes of.
+     * Decodes the output of {@link #encode}.
      *
-     * @param bytes 16 of them
+     * @param bytes exactly {@value #LENGTH} bytes
      */
     public static UUID decode(byte[] bytes) {
         ByteBuffer buffer = ByteBuffer.wrap(bytes);

@@ -1,8 +1,8 @@
 /**
- * What every FlareDB process that listens shares: addresses, and a gRPC server with health and
- * reflection that stops gracefully.
+ * Networking shared by the placement driver and the stores: addresses, channels, and a gRPC server
+ * with health checks, reflection, memory limits and graceful shutdown.
  *
- * <p>Handlers run on Netty's event loop threads and must never block them.
+ * <p>Handlers run on Netty's event loop threads and must never block.
  */
 @NullMarked
 package io.flaredb.rpc;

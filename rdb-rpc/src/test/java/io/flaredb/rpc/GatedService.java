@@ -11,7 +11,10 @@ import io.grpc.stub.ServerCalls;
 import io.grpc.stub.StreamObserver;
 import java.util.concurrent.CountDownLatch;
 
-/** Answers calls once its gate is open, and what comes on streams at once. */
+/**
+ * A test service that holds unary calls until its gate opens and responds to stream messages
+ * immediately.
+ */
 final class GatedService implements BindableService {
     static final String NAME = "flaredb.test.Gated";
     static final MethodDescriptor<HealthCheckRequest, HealthCheckResponse> WAIT =
@@ -38,13 +41,13 @@ final class GatedService implements BindableService {
                         WAIT,
                         ServerCalls.asyncUnaryCall((request, observer) -> {
                             entered.countDown();
-                            Thread.ofVirtual().start(() -> answerOnceOpen(observer));
+                            Thread.ofVirtual().start(() -> respondWhenGateOpens(observer));
                         }))
                 .addMethod(STREAM, ServerCalls.asyncBidiStreamingCall(Echo::new))
                 .build();
     }
 
-    private void answerOnceOpen(StreamObserver<HealthCheckResponse> observer) {
+    private void respondWhenGateOpens(StreamObserver<HealthCheckResponse> observer) {
         try {
             gate.await();
             observer.onNext(HealthCheckResponse.getDefaultInstance());
@@ -54,11 +57,11 @@ final class GatedService implements BindableService {
         }
     }
 
-    private record Echo(StreamObserver<HealthCheckResponse> answers)
+    private record Echo(StreamObserver<HealthCheckResponse> responses)
             implements StreamObserver<HealthCheckRequest> {
         @Override
         public void onNext(HealthCheckRequest request) {
-            answers.onNext(HealthCheckResponse.getDefaultInstance());
+            responses.onNext(HealthCheckResponse.getDefaultInstance());
         }
 
         @Override
@@ -66,7 +69,7 @@ final class GatedService implements BindableService {
 
         @Override
         public void onCompleted() {
-            answers.onCompleted();
+            responses.onCompleted();
         }
     }
 }

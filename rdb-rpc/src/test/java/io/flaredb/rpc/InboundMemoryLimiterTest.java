@@ -24,10 +24,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 class InboundMemoryLimiterTest {
-    private static final int ROOM = 4;
+    private static final int CAPACITY = 4;
     private static final HealthCheckRequest LARGE = request(7 << 20);
     private static final HealthCheckRequest SMALL = request(500 << 10);
-    private static final Metadata.Key<String> COME_AGAIN =
+    private static final Metadata.Key<String> RETRY_PUSHBACK =
             Metadata.Key.of("grpc-retry-pushback-ms", Metadata.ASCII_STRING_MARSHALLER);
 
     private final GatedService slow = new GatedService();
@@ -43,7 +43,7 @@ class InboundMemoryLimiterTest {
                         Duration.ofSeconds(10),
                         new EventLoops(),
                         Duration.ofSeconds(10),
-                        ROOM * (LARGE.getSerializedSize() + 100L));
+                        CAPACITY * (LARGE.getSerializedSize() + 100L));
         client =
                 NettyChannelBuilder.forAddress("127.0.0.1", server.address().port())
                         .usePlaintext()
@@ -58,84 +58,85 @@ class InboundMemoryLimiterTest {
     }
 
     @Test
-    void refusesLargeRequestsWhileTheyArriveIfOthersTakeTheRoom() throws Exception {
-        List<Answers> calls = fill(12);
-        Answers small = call(SMALL);
+    void rejectsLargeRequestsAboveMemoryLimit() throws Exception {
+        List<Responses> calls = fill(12);
+        Responses small = call(SMALL);
         slow.gate.countDown();
 
         assertThat(small.end().getCode()).isEqualTo(Status.Code.OK);
         assertThat(calls.stream().map(call -> call.end().getCode()))
                 .containsOnly(Status.Code.OK, Status.Code.RESOURCE_EXHAUSTED);
-        assertThat(calls.stream().filter(call -> call.end().isOk())).hasSize(ROOM);
-        assertThat(calls.stream().filter(Answers::mayComeAgain)).hasSize(12 - ROOM);
+        assertThat(calls.stream().filter(call -> call.end().isOk())).hasSize(CAPACITY);
+        assertThat(calls.stream().filter(Responses::isRetryable)).hasSize(12 - CAPACITY);
         assertThat(call(LARGE).end().getCode()).isEqualTo(Status.Code.OK);
-        // It would wait for streams on which there is something left to send.
+        // A graceful shutdown would hang if a rejected call still had unsent data.
         client.shutdown();
         assertThat(client.awaitTermination(30, TimeUnit.SECONDS)).isTrue();
     }
 
     @Test
-    void endsNoStreamForASmallMessageOnIt() {
+    void closesStreamOnlyForLargeMessage() {
         fill(12);
-        List<Answers> small = IntStream.range(0, 60).mapToObj(i -> call(SMALL)).toList();
+        List<Responses> small = IntStream.range(0, 60).mapToObj(i -> call(SMALL)).toList();
         await().atMost(Duration.ofSeconds(30))
                 .until(() -> small.stream().anyMatch(call -> call.ended.isDone()));
-        Answers answers = new Answers();
+        Responses responses = new Responses();
         StreamObserver<HealthCheckRequest> stream =
                 ClientCalls.asyncBidiStreamingCall(
-                        client.newCall(GatedService.STREAM, CallOptions.DEFAULT), answers);
+                        client.newCall(GatedService.STREAM, CallOptions.DEFAULT), responses);
 
         IntStream.range(0, 50).forEach(i -> stream.onNext(SMALL));
-        await().atMost(Duration.ofSeconds(30)).until(() -> answers.count.get() == 50);
+        await().atMost(Duration.ofSeconds(30)).until(() -> responses.count.get() == 50);
 
         stream.onNext(LARGE);
-        assertThat(answers.end().getCode()).isEqualTo(Status.Code.RESOURCE_EXHAUSTED);
-        assertThat(answers.mayComeAgain()).isFalse(); // there may be others under way
+        assertThat(responses.end().getCode()).isEqualTo(Status.Code.RESOURCE_EXHAUSTED);
+        // Other requests may be in flight on the stream.
+        assertThat(responses.isRetryable()).isFalse();
     }
 
-    /** Calls until there is no more room. */
-    private List<Answers> fill(int calls) {
-        List<Answers> all = IntStream.range(0, calls).mapToObj(i -> call(LARGE)).toList();
+    /** Starts large calls and waits until all that exceed the limit have been rejected. */
+    private List<Responses> fill(int calls) {
+        List<Responses> all = IntStream.range(0, calls).mapToObj(i -> call(LARGE)).toList();
         await().atMost(Duration.ofSeconds(30))
                 .until(() ->
                         all.stream().map(call -> call.ended).filter(Future::isDone).count()
-                                == calls - ROOM);
+                                == calls - CAPACITY);
         return all;
     }
 
-    private Answers call(HealthCheckRequest request) {
-        Answers answers = new Answers();
+    private Responses call(HealthCheckRequest request) {
+        Responses responses = new Responses();
         ClientCalls.asyncUnaryCall(
-                client.newCall(GatedService.WAIT, CallOptions.DEFAULT), request, answers);
-        return answers;
+                client.newCall(GatedService.WAIT, CallOptions.DEFAULT), request, responses);
+        return responses;
     }
 
     private static HealthCheckRequest request(int bytes) {
         return HealthCheckRequest.newBuilder().setService("x".repeat(bytes)).build();
     }
 
-    private static final class Answers implements StreamObserver<HealthCheckResponse> {
+    private static final class Responses implements StreamObserver<HealthCheckResponse> {
         final AtomicInteger count = new AtomicInteger();
         final CompletableFuture<Status> ended = new CompletableFuture<>();
-        private volatile boolean mayComeAgain;
+        private volatile boolean isRetryable;
 
         Status end() {
             return ended.orTimeout(30, TimeUnit.SECONDS).join();
         }
 
-        boolean mayComeAgain() {
-            return mayComeAgain;
+        boolean isRetryable() {
+            return isRetryable;
         }
 
         @Override
-        public void onNext(HealthCheckResponse answer) {
+        public void onNext(HealthCheckResponse response) {
             count.incrementAndGet();
         }
 
         @Override
         public void onError(Throwable failure) {
             Metadata trailers = Status.trailersFromThrowable(failure);
-            mayComeAgain = trailers != null && trailers.containsKey(COME_AGAIN);
+            isRetryable = trailers != null && trailers.containsKey(RETRY_PUSHBACK);
             ended.complete(Status.fromThrowable(failure));
         }
 

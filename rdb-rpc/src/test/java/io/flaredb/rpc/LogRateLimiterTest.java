@@ -6,10 +6,10 @@ import org.junit.jupiter.api.Test;
 
 class LogRateLimiterTest {
     @Test
-    void tellsTheFirstTimeAndNotRightAfter() {
-        LogRateLimiter seldom = new LogRateLimiter();
+    void allowsFirstMessageAndSuppressesNext() {
+        LogRateLimiter limiter = new LogRateLimiter();
 
-        assertThat(seldom.isDue()).isTrue();
-        assertThat(seldom.isDue()).isFalse();
+        assertThat(limiter.isDue()).isTrue();
+        assertThat(limiter.isDue()).isFalse();
     }
 }

@@ -59,12 +59,12 @@ class RpcServerTest {
     }
 
     @Test
-    void tellsItsRealPort() {
+    void reportsBoundPort() {
         assertThat(server.address().port()).isPositive();
     }
 
     @Test
-    void answersHealthChecksForTheProcessAndEachService() {
+    void reportsHealthOfServerAndEachService() {
         assertThat(health("")).isEqualTo(ServingStatus.SERVING);
         assertThat(health(GatedService.NAME)).isEqualTo(ServingStatus.SERVING);
         assertThatThrownBy(() -> health("no.such.Service"))
@@ -75,13 +75,13 @@ class RpcServerTest {
 
     @Test
     void listsItsServicesByReflection() throws Exception {
-        ReflectionAnswer answer = new ReflectionAnswer();
+        ReflectionObserver observer = new ReflectionObserver();
         StreamObserver<ServerReflectionRequest> requests =
-                ServerReflectionGrpc.newStub(channel).serverReflectionInfo(answer);
+                ServerReflectionGrpc.newStub(channel).serverReflectionInfo(observer);
         requests.onNext(LIST_SERVICES);
         requests.onCompleted();
         assertThat(
-                        answer.first
+                        observer.first
                                 .get(10, TimeUnit.SECONDS)
                                 .getListServicesResponse()
                                 .getServiceList())
@@ -90,7 +90,7 @@ class RpcServerTest {
     }
 
     @Test
-    void answersTheOpeningOfAStreamBeforeItsFirstRequest() {
+    void sendsStreamHeadersBeforeFirstRequest() {
         CompletableFuture<Metadata> headers = new CompletableFuture<>();
         var stream =
                 channel.newCall(
@@ -109,14 +109,14 @@ class RpcServerTest {
     }
 
     @Test
-    void refusesAnAddressThatIsTaken() {
+    void failsToStartWhenAddressIsInUse() {
         assertThatThrownBy(() -> RpcServer.start(server.address(), List.of(), GRACE))
                 .isInstanceOf(CannotListenException.class)
                 .hasMessage("cannot listen on %s: the address is already in use", server.address());
     }
 
     @Test
-    void refusesAHostItCannotFind() {
+    void failsToStartOnUnknownHost() {
         assertThatThrownBy(() ->
                         RpcServer.start(
                                 HostAndPort.parse("no-such-host.invalid:1"), List.of(), GRACE))
@@ -125,19 +125,19 @@ class RpcServerTest {
     }
 
     @Test
-    void garbageClosesItsOwnConnectionOnly() throws Exception {
+    void invalidInputClosesOnlyItsConnection() throws Exception {
         try (Socket socket = new Socket("127.0.0.1", server.address().port())) {
             socket.setSoTimeout(10_000);
             socket.getOutputStream().write("\0\1\2garbage\r\n\r\n".repeat(100).getBytes(US_ASCII));
             socket.getOutputStream().flush();
-            // The server may say goodbye in HTTP/2 first; then it closes.
+            // The server may send a GOAWAY frame before it closes the connection.
             assertThat(socket.getInputStream().readAllBytes()).hasSizeLessThan(1_000);
         }
         assertThat(health("")).isEqualTo(ServingStatus.SERVING);
     }
 
     @Test
-    void refusesMessagesThatAreCompressed() {
+    void rejectsCompressedMessages() {
         assertThatThrownBy(() ->
                         HealthGrpc.newBlockingStub(channel)
                                 .withCompression("gzip")
@@ -151,9 +151,9 @@ class RpcServerTest {
     }
 
     @Test
-    void closesTheConnectionOfAClientThatIsSilentForLong() throws Exception {
+    void closesConnectionAfterKeepaliveTimeout() throws Exception {
         byte[] settings = {0, 0, 0, 4, 0, 0, 0, 0, 0};
-        try (RpcServer impatient =
+        try (RpcServer shortTimeoutServer =
                         RpcServer.start(
                                 ANY,
                                 List.of(),
@@ -161,18 +161,18 @@ class RpcServerTest {
                                 new EventLoops(),
                                 Duration.ofMillis(200),
                                 Long.MAX_VALUE);
-                Socket socket = new Socket("127.0.0.1", impatient.address().port())) {
+                Socket socket = new Socket("127.0.0.1", shortTimeoutServer.address().port())) {
             socket.setSoTimeout(60_000);
             socket.getOutputStream().write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".getBytes(US_ASCII));
             socket.getOutputStream().write(settings);
             socket.getOutputStream().flush();
-            // Asks, is not answered, and hangs up.
+            // The server pings, receives no acknowledgement, and closes the connection.
             assertThat(socket.getInputStream().readAllBytes()).hasSizeLessThan(1_000);
         }
     }
 
     @Test
-    void finishesAcceptedCallsBeforeItStops() throws Exception {
+    void completesInFlightCallsOnShutdown() throws Exception {
         var call =
                 ClientCalls.futureUnaryCall(
                         channel.newCall(GatedService.WAIT, CallOptions.DEFAULT),
@@ -187,7 +187,7 @@ class RpcServerTest {
     }
 
     @Test
-    void endsHealthWatchesWithTheWordThatItDoesNotServeWhenItStops() {
+    void sendsNotServingAndClosesHealthWatchesOnShutdown() {
         var updates =
                 HealthGrpc.newBlockingStub(channel)
                         .withDeadlineAfter(10, TimeUnit.SECONDS)
@@ -203,22 +203,23 @@ class RpcServerTest {
     }
 
     @Test
-    void endsReflectionStreamsWhenItStops() throws Exception {
-        ReflectionAnswer answer = new ReflectionAnswer();
-        ServerReflectionGrpc.newStub(channel).serverReflectionInfo(answer).onNext(LIST_SERVICES);
-        answer.first.get(10, TimeUnit.SECONDS);
+    void closesReflectionStreamsOnShutdown() throws Exception {
+        ReflectionObserver observer = new ReflectionObserver();
+        ServerReflectionGrpc.newStub(channel).serverReflectionInfo(observer).onNext(LIST_SERVICES);
+        observer.first.get(10, TimeUnit.SECONDS);
 
         server.stopAccepting();
 
-        answer.ended.get(10, TimeUnit.SECONDS);
+        observer.ended.get(10, TimeUnit.SECONDS);
     }
 
     @Test
-    void cutsOffWhatIsLeftAfterTheGrace() throws Exception {
-        GatedService neverOver = new GatedService();
-        try (RpcServer impatient = RpcServer.start(ANY, List.of(neverOver), Duration.ofMillis(1))) {
+    void cancelsRemainingCallsAfterGracePeriod() throws Exception {
+        GatedService blocked = new GatedService();
+        try (RpcServer shortTimeoutServer =
+                RpcServer.start(ANY, List.of(blocked), Duration.ofMillis(1))) {
             ManagedChannel other =
-                    NettyChannelBuilder.forAddress("127.0.0.1", impatient.address().port())
+                    NettyChannelBuilder.forAddress("127.0.0.1", shortTimeoutServer.address().port())
                             .usePlaintext()
                             .build();
             try {
@@ -226,8 +227,8 @@ class RpcServerTest {
                         ClientCalls.futureUnaryCall(
                                 other.newCall(GatedService.WAIT, CallOptions.DEFAULT),
                                 HealthCheckRequest.getDefaultInstance());
-                assertThat(neverOver.entered.await(10, TimeUnit.SECONDS)).isTrue();
-                impatient.close();
+                assertThat(blocked.entered.await(10, TimeUnit.SECONDS)).isTrue();
+                shortTimeoutServer.close();
                 assertThatThrownBy(() -> call.get(10, TimeUnit.SECONDS))
                         .hasCauseInstanceOf(StatusRuntimeException.class);
             } finally {
@@ -244,8 +245,8 @@ class RpcServerTest {
         return response.getStatus();
     }
 
-    /** The first answer of a reflection stream, and its end. */
-    private static final class ReflectionAnswer
+    /** Captures the first response and the completion of a reflection stream. */
+    private static final class ReflectionObserver
             implements StreamObserver<ServerReflectionResponse> {
         final CompletableFuture<ServerReflectionResponse> first = new CompletableFuture<>();
         final CompletableFuture<Void> ended = new CompletableFuture<>();

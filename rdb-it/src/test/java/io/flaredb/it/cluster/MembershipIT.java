@@ -56,7 +56,7 @@ class MembershipIT {
 
                 ProcessResult stopped = cluster.stop(leaving);
                 assertThat(stopped.exitCode()).as(stopped.toString()).isZero();
-                assertThat(stopped.stderr()).doesNotContain("calls still open");
+                assertThat(stopped.stderr()).doesNotContain("calls that are still in flight");
 
                 for (RegionInfo region : regions) { // the new server must be able to lead
                     db.cluster().transferLeader(region.id(), joining);

@@ -8,13 +8,14 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Runs what waits for the disk, one after another on a thread of its own. When {@value #CAPACITY}
- * wait already, another is refused with RESOURCE_EXHAUSTED. Thread-safe.
+ * Runs metadata writes sequentially on a dedicated thread, so that they do not block the event
+ * loop. When {@value #CAPACITY} writes are queued, further writes are rejected with
+ * RESOURCE_EXHAUSTED. Thread-safe.
  */
 final class MetadataWriteExecutor {
     private static final int CAPACITY = 1_024;
 
-    private final ThreadPoolExecutor thread =
+    private final ThreadPoolExecutor executor =
             new ThreadPoolExecutor(
                     1,
                     1,
@@ -24,28 +25,31 @@ final class MetadataWriteExecutor {
                     Thread.ofPlatform().name("pd-changes").daemon().factory());
 
     /**
-     * @throws io.grpc.StatusRuntimeException if the queue is full or stopped
+     * Queues a write.
+     *
+     * @throws io.grpc.StatusRuntimeException if the queue is full or the executor has been shut
+     *     down
      */
     void add(Runnable change) {
         try {
-            thread.execute(change);
+            executor.execute(change);
         } catch (RejectedExecutionException e) {
             Status status =
-                    thread.isShutdown()
+                    executor.isShutdown()
                             ? Status.UNAVAILABLE.withDescription(
                                     "the placement driver is shutting down")
                             : Status.RESOURCE_EXHAUSTED.withDescription(
-                                    CAPACITY + " changes are waiting for the disk already");
+                                    CAPACITY + " metadata writes are already queued; retry later");
             throw status.asRuntimeException();
         }
     }
 
-    /** Takes no more, and waits for those it took, but not longer than {@code limit}. */
-    void finish(Duration limit) {
-        thread.shutdown();
+    /** Stops accepting writes and waits up to {@code timeout} for the queued ones. */
+    void finish(Duration timeout) {
+        executor.shutdown();
         try {
-            if (!thread.awaitTermination(limit.toNanos(), TimeUnit.NANOSECONDS)) {
-                thread.getQueue().clear();
+            if (!executor.awaitTermination(timeout.toNanos(), TimeUnit.NANOSECONDS)) {
+                executor.getQueue().clear();
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -7,7 +7,7 @@ import io.grpc.StatusRuntimeException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Which gRPC status an exception becomes; the only place that decides it. */
+/** Maps the placement driver's exceptions to gRPC status codes. */
 final class PdStatusMapper {
     private static final Logger LOG = LoggerFactory.getLogger(PdStatusMapper.class);
 
@@ -19,25 +19,25 @@ final class PdStatusMapper {
 
     private static Status status(RuntimeException e) {
         return switch (e) {
-            case PlacementDriverException refused ->
-                    of(refused).withDescription(e.getMessage()).withCause(e);
+            case PlacementDriverException rejected ->
+                    of(rejected).withDescription(e.getMessage()).withCause(e);
             case TimestampsUnavailableException unavailable ->
                     Status.UNAVAILABLE.withDescription(unavailable.getMessage()).withCause(e);
             case IllegalArgumentException invalid ->
                     Status.INVALID_ARGUMENT.withDescription(invalid.getMessage()).withCause(e);
-            case StatusRuntimeException ready -> ready.getStatus();
+            case StatusRuntimeException mapped -> mapped.getStatus();
             default -> {
-                LOG.error("a request failed in a way nobody foresaw", e);
+                LOG.error("request failed with an unexpected exception", e);
                 yield Status.INTERNAL.withDescription(e.toString()).withCause(e);
             }
         };
     }
 
-    private static Status of(PlacementDriverException refused) {
-        return switch (refused) {
+    private static Status of(PlacementDriverException rejected) {
+        return switch (rejected) {
             case PlacementDriverException.InvalidRequest invalid -> Status.INVALID_ARGUMENT;
             case PlacementDriverException.WrongCluster wrong -> Status.FAILED_PRECONDITION;
-            case PlacementDriverException.OtherFirstRegions other -> Status.FAILED_PRECONDITION;
+            case PlacementDriverException.BootstrapMismatch other -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.StoreInUse used -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.AddressTaken taken -> Status.ALREADY_EXISTS;
             case PlacementDriverException.NotFound missing -> Status.NOT_FOUND;

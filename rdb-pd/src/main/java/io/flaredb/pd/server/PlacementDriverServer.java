@@ -9,7 +9,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.function.Consumer;
 
-/** A placement driver that listens: a {@link PlacementDriver} behind gRPC. Thread-safe. */
+/** Serves a {@link PlacementDriver} over gRPC. Thread-safe. */
 public final class PlacementDriverServer implements AutoCloseable {
     private static final Duration GRACE = Duration.ofSeconds(5);
 
@@ -25,12 +25,13 @@ public final class PlacementDriverServer implements AutoCloseable {
     }
 
     /**
-     * Opens the data folder and listens; requests are answered once this returns.
+     * Opens the data directory and starts the server. It is ready for requests when this method
+     * returns.
      *
-     * @param address port 0 takes any free port
-     * @param onFatal as for {@link PlacementDriver#open}
-     * @throws io.flaredb.storage.StorageException if the data folder cannot be used
-     * @throws io.flaredb.rpc.CannotListenException if the address cannot
+     * @param address the listen address; port 0 selects a free port
+     * @param onFatal see {@link PlacementDriver#open}
+     * @throws io.flaredb.storage.StorageException if the data directory cannot be opened
+     * @throws io.flaredb.rpc.CannotListenException if the address cannot be bound
      */
     public static PlacementDriverServer start(
             HostAndPort address,
@@ -50,24 +51,24 @@ public final class PlacementDriverServer implements AutoCloseable {
         }
     }
 
-    /** Where it listens, with the real port. */
+    /** Returns the listen address with the port that was actually bound. */
     public HostAndPort address() {
         return rpc.address();
     }
 
-    /** The cluster it serves; never 0. */
+    /** Returns the cluster ID, which is never 0. */
     public long clusterId() {
         return driver.clusterId();
     }
 
-    /** Whether any store has ever joined the cluster. */
+    /** Returns whether any store is registered. */
     public boolean hasStores() {
         return !driver.stores().isEmpty();
     }
 
     /**
-     * Takes no more requests, ends the streams, finishes what was accepted (for some seconds at
-     * most), and closes the data folder. A second time does nothing.
+     * Stops accepting requests, closes the timestamp streams, waits a few seconds for in-flight
+     * requests, and closes the data directory. Idempotent.
      */
     @Override
     public void close() {

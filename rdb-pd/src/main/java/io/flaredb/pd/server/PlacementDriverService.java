@@ -38,32 +38,35 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 
-/** pdpb.proto's service: reads messages, checks what only the wire can bring, maps errors. */
+/**
+ * Implements the gRPC service of pdpb.proto: validates requests, calls the {@link PlacementDriver},
+ * and maps its errors.
+ */
 final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverImplBase {
     private static final Status SHUTTING_DOWN =
             Status.UNAVAILABLE.withDescription("the placement driver is shutting down");
 
     private final PlacementDriver driver;
-    private final MetadataWriteExecutor changes = new MetadataWriteExecutor();
+    private final MetadataWriteExecutor writes = new MetadataWriteExecutor();
     private final Set<TsoStream> streams = ConcurrentHashMap.newKeySet();
-    private volatile boolean finishing;
+    private volatile boolean shuttingDown;
 
     PlacementDriverService(PlacementDriver driver) {
         this.driver = driver;
     }
 
-    /** Ends the streams and finishes the changes that were taken, for {@code limit} at most. */
-    void finish(Duration limit) {
-        finishing = true;
+    /** Closes the timestamp streams and waits up to {@code timeout} for queued metadata writes. */
+    void finish(Duration timeout) {
+        shuttingDown = true;
         streams.forEach(stream -> stream.end(SHUTTING_DOWN));
-        changes.finish(limit);
+        writes.finish(timeout);
     }
 
     @Override
     public void getClusterInfo(
-            GetClusterInfoRequest request, StreamObserver<GetClusterInfoResponse> answer) {
-        answer(
-                answer,
+            GetClusterInfoRequest request, StreamObserver<GetClusterInfoResponse> observer) {
+        respond(
+                observer,
                 () ->
                         GetClusterInfoResponse.newBuilder()
                                 .setClusterId(driver.clusterId())
@@ -72,22 +75,22 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     }
 
     @Override
-    public void getTso(GetTsoRequest request, StreamObserver<GetTsoResponse> answer) {
-        answer(
-                answer,
+    public void getTso(GetTsoRequest request, StreamObserver<GetTsoResponse> observer) {
+        respond(
+                observer,
                 () -> TsoStream.allocate(driver.clusterId(), driver::allocateTimestamps, request));
     }
 
     @Override
-    public StreamObserver<GetTsoRequest> streamTso(StreamObserver<GetTsoResponse> answers) {
+    public StreamObserver<GetTsoRequest> streamTso(StreamObserver<GetTsoResponse> responses) {
         TsoStream stream =
                 new TsoStream(
                         driver.clusterId(),
                         driver::allocateTimestamps,
-                        (ServerCallStreamObserver<GetTsoResponse>) answers,
+                        (ServerCallStreamObserver<GetTsoResponse>) responses,
                         streams::remove);
         streams.add(stream);
-        if (finishing) { // finish() may have looked before this one was added
+        if (shuttingDown) { // A concurrent finish() may have missed this stream.
             stream.end(SHUTTING_DOWN);
         }
         return stream;
@@ -95,46 +98,47 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
 
     @Override
     public void registerStore(
-            RegisterStoreRequest request, StreamObserver<RegisterStoreResponse> answer) {
-        change(
-                answer,
+            RegisterStoreRequest request, StreamObserver<RegisterStoreResponse> observer) {
+        submitWrite(
+                observer,
                 () -> {
                     if (request.getAddress().isEmpty()) {
                         throw new IllegalArgumentException(
-                                "address is empty: a store registers its host:port");
+                                "address is empty; a store must register its host:port");
                     }
                     return driver.registerStore(request);
                 });
     }
 
     @Override
-    public void bootstrap(BootstrapRequest request, StreamObserver<BootstrapResponse> answer) {
-        change(answer, () -> driver.bootstrap(request));
+    public void bootstrap(BootstrapRequest request, StreamObserver<BootstrapResponse> observer) {
+        submitWrite(observer, () -> driver.bootstrap(request));
     }
 
     @Override
     public void storeHeartbeat(
-            StoreHeartbeatRequest request, StreamObserver<StoreHeartbeatResponse> answer) {
+            StoreHeartbeatRequest request, StreamObserver<StoreHeartbeatResponse> observer) {
         try {
-            driver.hear(request); // at once: while the disk stalls no store is to seem silent
+            driver.markStoreUp(
+                    request); // Not queued, so a stalled disk does not make stores appear down.
         } catch (RuntimeException e) {
-            answer.onError(PdStatusMapper.of(e));
+            observer.onError(PdStatusMapper.of(e));
             return;
         }
-        change(answer, () -> driver.storeHeartbeat(request));
+        submitWrite(observer, () -> driver.storeHeartbeat(request));
     }
 
     @Override
     public void regionHeartbeat(
-            RegionHeartbeatRequest request, StreamObserver<RegionHeartbeatResponse> answer) {
-        change(answer, () -> driver.regionHeartbeat(request));
+            RegionHeartbeatRequest request, StreamObserver<RegionHeartbeatResponse> observer) {
+        submitWrite(observer, () -> driver.regionHeartbeat(request));
     }
 
     @Override
     public void allocatePeerId(
-            AllocatePeerIdRequest request, StreamObserver<AllocatePeerIdResponse> answer) {
-        change(
-                answer,
+            AllocatePeerIdRequest request, StreamObserver<AllocatePeerIdResponse> observer) {
+        submitWrite(
+                observer,
                 () -> {
                     driver.requireCluster(request.getClusterId());
                     return AllocatePeerIdResponse.newBuilder()
@@ -144,9 +148,9 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     }
 
     @Override
-    public void getRegion(GetRegionRequest request, StreamObserver<GetRegionResponse> answer) {
-        answer(
-                answer,
+    public void getRegion(GetRegionRequest request, StreamObserver<GetRegionResponse> observer) {
+        respond(
+                observer,
                 () -> {
                     driver.requireCluster(request.getClusterId());
                     GetRegionResponse.Builder response =
@@ -158,9 +162,9 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
 
     @Override
     public void scanRegions(
-            ScanRegionsRequest request, StreamObserver<ScanRegionsResponse> answer) {
-        answer(
-                answer,
+            ScanRegionsRequest request, StreamObserver<ScanRegionsResponse> observer) {
+        respond(
+                observer,
                 () -> {
                     driver.requireCluster(request.getClusterId());
                     KeyRange range =
@@ -175,9 +179,9 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     }
 
     @Override
-    public void getStore(GetStoreRequest request, StreamObserver<GetStoreResponse> answer) {
-        answer(
-                answer,
+    public void getStore(GetStoreRequest request, StreamObserver<GetStoreResponse> observer) {
+        respond(
+                observer,
                 () -> {
                     driver.requireCluster(request.getClusterId());
                     return GetStoreResponse.newBuilder()
@@ -188,9 +192,9 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
 
     @Override
     public void removeStore(
-            RemoveStoreRequest request, StreamObserver<RemoveStoreResponse> answer) {
-        change(
-                answer,
+            RemoveStoreRequest request, StreamObserver<RemoveStoreResponse> observer) {
+        submitWrite(
+                observer,
                 () -> {
                     driver.requireCluster(request.getClusterId());
                     driver.removeStore(request.getStoreId());
@@ -199,9 +203,9 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     }
 
     @Override
-    public void listStores(ListStoresRequest request, StreamObserver<ListStoresResponse> answer) {
-        answer(
-                answer,
+    public void listStores(ListStoresRequest request, StreamObserver<ListStoresResponse> observer) {
+        respond(
+                observer,
                 () -> {
                     driver.requireCluster(request.getClusterId());
                     return ListStoresResponse.newBuilder()
@@ -211,40 +215,43 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                 });
     }
 
-    /** Empty is allowed here: it stands for the first key there can be, or no bound. */
+    /**
+     * Validates a key or range bound. An empty value is valid and means the lowest key or no upper
+     * bound.
+     */
     private static Bytes bound(String field, ByteString key) {
         if (key.size() > SizeLimits.MAX_BOUND_BYTES) {
             throw new IllegalArgumentException(
-                    "%s is %d bytes: allowed are at most %d"
+                    "%s is %d bytes; the maximum is %d"
                             .formatted(field, key.size(), SizeLimits.MAX_BOUND_BYTES));
         }
         return Bytes.wrap(key.toByteArray());
     }
 
-    private <T> void change(StreamObserver<T> answer, Supplier<T> work) {
-        ServerCallStreamObserver<T> call = (ServerCallStreamObserver<T>) answer;
-        // Without a handler, an answer to a client that has gone would throw.
+    private <T> void submitWrite(StreamObserver<T> observer, Supplier<T> work) {
+        ServerCallStreamObserver<T> call = (ServerCallStreamObserver<T>) observer;
+        // Without a cancel handler, responding to a cancelled call throws.
         call.setOnCancelHandler(() -> {});
         try {
-            changes.add(() -> {
+            writes.add(() -> {
                 if (!call.isCancelled()) {
-                    answer(answer, work);
+                    respond(observer, work);
                 }
             });
         } catch (RuntimeException e) {
-            answer.onError(PdStatusMapper.of(e));
+            observer.onError(PdStatusMapper.of(e));
         }
     }
 
-    private static <T> void answer(StreamObserver<T> answer, Supplier<T> work) {
+    private static <T> void respond(StreamObserver<T> observer, Supplier<T> work) {
         T response;
         try {
             response = work.get();
         } catch (RuntimeException e) {
-            answer.onError(PdStatusMapper.of(e));
+            observer.onError(PdStatusMapper.of(e));
             return;
         }
-        answer.onNext(response);
-        answer.onCompleted();
+        observer.onNext(response);
+        observer.onCompleted();
     }
 }

@@ -9,38 +9,40 @@ import java.util.function.Consumer;
 import java.util.function.IntToLongFunction;
 
 /**
- * One client's stream of timestamp requests, each answered at once and in order.
+ * Handles one client's stream of timestamp requests, responding to each immediately and in order.
  *
- * <p>Requests are taken from the network only as fast as the client takes the answers: at most
- * {@value #IN_FLIGHT} are answered ahead, whatever the client sends. An error ends the stream.
+ * <p>The stream applies backpressure: it reads requests only as fast as the client reads responses,
+ * and buffers at most {@value #IN_FLIGHT} responses beyond the transport's limit. An error closes
+ * the stream.
  *
- * <p>The event loop calls it, and {@link #end} comes from another thread, so everything that
- * touches the answers is synchronized.
+ * <p>The event loop delivers requests, but {@link #end} is called from another thread, so all
+ * access to the response stream is synchronized.
  */
 final class TsoStream implements StreamObserver<GetTsoRequest> {
     private static final int IN_FLIGHT = 32;
 
     private final long clusterId;
     private final IntToLongFunction oracle;
-    private final ServerCallStreamObserver<GetTsoResponse> answers;
+    private final ServerCallStreamObserver<GetTsoResponse> responses;
     private final Consumer<TsoStream> onEnd;
-    private int held; // requests to ask for once the client takes answers again
+    private int withheldCredits; // flow-control credits to grant when the transport is ready again
     private boolean ended;
 
     TsoStream(
             long clusterId,
             IntToLongFunction oracle,
-            ServerCallStreamObserver<GetTsoResponse> answers,
+            ServerCallStreamObserver<GetTsoResponse> responses,
             Consumer<TsoStream> onEnd) {
         this.clusterId = clusterId;
         this.oracle = oracle;
-        this.answers = answers;
+        this.responses = responses;
         this.onEnd = onEnd;
-        answers.disableAutoRequest();
-        answers.setOnReadyHandler(this::askForHeld);
-        answers.setOnCancelHandler(this::gone);
-        answers.setOnCloseHandler(this::gone); // also where gRPC ends it, say for a broken message
-        answers.request(IN_FLIGHT);
+        responses.disableAutoRequest();
+        responses.setOnReadyHandler(this::grantWithheldCredits);
+        responses.setOnCancelHandler(this::onClosed);
+        // Also called when gRPC closes the call, as for a malformed message.
+        responses.setOnCloseHandler(this::onClosed);
+        responses.request(IN_FLIGHT);
     }
 
     @Override
@@ -49,46 +51,48 @@ final class TsoStream implements StreamObserver<GetTsoRequest> {
             return;
         }
         try {
-            answers.onNext(allocate(clusterId, oracle, request));
+            responses.onNext(allocate(clusterId, oracle, request));
         } catch (RuntimeException e) {
             finish();
-            answers.onError(PdStatusMapper.of(e));
+            responses.onError(PdStatusMapper.of(e));
             return;
         }
-        if (answers.isReady()) {
-            answers.request(1);
+        if (responses.isReady()) {
+            responses.request(1);
         } else {
-            held++;
+            withheldCredits++;
         }
     }
 
     @Override
     public synchronized void onError(Throwable t) {
-        finish(); // The client is gone: nobody is left to answer.
+        finish(); // The client has disconnected, so no response is sent.
     }
 
     @Override
     public synchronized void onCompleted() {
         if (!ended) {
             finish();
-            answers.onCompleted();
+            responses.onCompleted();
         }
     }
 
-    /** Ends the stream from this side; what was asked for before is answered. */
-    synchronized void end(Status why) {
+    /**
+     * Closes the stream from the server side. Requests that were already received have been served.
+     */
+    synchronized void end(Status status) {
         if (!ended) {
             finish();
-            answers.onError(why.asRuntimeException());
+            responses.onError(status.asRuntimeException());
         }
     }
 
     static GetTsoResponse allocate(
             long clusterId, IntToLongFunction oracle, GetTsoRequest request) {
         int count = request.getCount();
-        if (count < 0) { // a uint32 above what an int can say
+        if (count < 0) { // a uint32 above Integer.MAX_VALUE
             throw new IllegalArgumentException(
-                    "count is %s: allowed are 1 to 262144"
+                    "count is %s; it must be between 1 and 262144"
                             .formatted(Integer.toUnsignedString(count)));
         }
         return GetTsoResponse.newBuilder()
@@ -98,15 +102,15 @@ final class TsoStream implements StreamObserver<GetTsoRequest> {
                 .build();
     }
 
-    private synchronized void askForHeld() {
-        if (!ended && held > 0 && answers.isReady()) {
-            int asked = held;
-            held = 0;
-            answers.request(asked);
+    private synchronized void grantWithheldCredits() {
+        if (!ended && withheldCredits > 0 && responses.isReady()) {
+            int credits = withheldCredits;
+            withheldCredits = 0;
+            responses.request(credits);
         }
     }
 
-    private synchronized void gone() {
+    private synchronized void onClosed() {
         finish();
     }
 

@@ -1,8 +1,8 @@
 /**
- * The placement driver over gRPC.
+ * The gRPC front end of the placement driver.
  *
- * <p>Timestamps and look-ups are answered on Netty's event loop, since they wait for nothing. What
- * must become durable first goes through one bounded queue to one thread.
+ * <p>Timestamp requests and lookups never block, so they run on Netty's event loop. Metadata writes
+ * go through a bounded queue to a single thread.
  */
 @NullMarked
 package io.flaredb.pd.server;

@@ -1,15 +1,18 @@
 package io.flaredb.pd.tso;
 
-/** Keeps the oracle's bound over crashes. Called by one thread at a time. */
+/**
+ * Persists the timestamp oracle's high-water mark, an exclusive upper bound on all allocated
+ * timestamps. Called by one thread at a time.
+ */
 public interface HighWaterMarkStore {
-    /** The last bound made durable; 0: there never was one. */
+    /** Returns the last persisted high-water mark, or 0 if there is none. */
     long load();
 
     /**
-     * Makes a bound durable; it is when this returns.
+     * Persists a high-water mark. It is durable when this method returns.
      *
-     * @throws RuntimeException if it may not be; the oracle goes on with the old bound and tries
-     *     again
+     * @throws RuntimeException if it may not be durable; the oracle keeps the previous mark and
+     *     retries
      */
-    void persist(long bound);
+    void persist(long highWaterMark);
 }

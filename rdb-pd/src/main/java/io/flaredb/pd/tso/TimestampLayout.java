@@ -1,7 +1,8 @@
 package io.flaredb.pd.tso;
 
 /**
- * How a timestamp is packed. It is unsigned: compare with {@link Long#compareUnsigned}.
+ * The bit layout of a timestamp. Timestamps are unsigned; compare them with {@link
+ * Long#compareUnsigned}.
  *
  * <pre>
  *  63                             18 17            0
@@ -11,17 +12,17 @@ package io.flaredb.pd.tso;
  * </pre>
  */
 public final class TimestampLayout {
-    /** Timestamps in one millisecond: 262,144. */
+    /** The number of timestamps per millisecond: 262,144. */
     public static final int PER_MILLI = 1 << 18;
 
-    /** The last millisecond that has timestamps, in the year 4199. */
+    /** The last representable millisecond, in the year 4199. */
     public static final long MAX_MILLIS = (1L << 46) - 1;
 
     private static final int COUNTER_BITS = 18;
 
     private TimestampLayout() {}
 
-    /** The first timestamp of a millisecond, 0 to {@link #MAX_MILLIS}. */
+    /** Returns the first timestamp of a millisecond between 0 and {@link #MAX_MILLIS}. */
     public static long firstOf(long millis) {
         return millis << COUNTER_BITS;
     }

@@ -10,30 +10,33 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Hands out timestamps, each greater than every one handed out before it, packed as {@link
- * TimestampLayout} says. The rules, in order of importance:
+ * Allocates strictly increasing timestamps in the format of {@link TimestampLayout}. The
+ * invariants, in order of importance:
  *
  * <ol>
- *   <li>Every timestamp given out is below a bound that was durable first. A start begins at the
- *       last bound, so what an earlier life gave out is never given out again.
- *   <li>A full counter carries into the milliseconds: timestamps run ahead of the clock rather than
- *       wait for it.
- *   <li>The bound is raised ahead of need by a thread of its own; a caller never waits for a disk.
- *   <li>A clock that jumps back changes nothing. One that jumps ahead of the bound (or a process
- *       that was paused) is followed once a bound above it is durable; until then counting goes on
- *       below the old bound.
- *   <li>When the bound cannot be raised, answers stop there, and go on once it can.
+ *   <li>Every allocated timestamp is below a high-water mark that is already durable. After a
+ *       restart, allocation resumes at the persisted mark, so no timestamp is allocated twice.
+ *   <li>A counter overflow carries into the milliseconds. Timestamps run ahead of the clock instead
+ *       of waiting for it.
+ *   <li>A background thread raises the mark in advance, so callers never wait for the disk.
+ *   <li>A backward clock jump has no effect. If the clock jumps past the mark, or the process was
+ *       paused, the oracle follows the clock once a higher mark is durable. Until then it keeps
+ *       counting below the old mark.
+ *   <li>If the mark cannot be raised, allocation fails at the mark and resumes after a successful
+ *       write.
  * </ol>
  *
- * <p>Thread-safe. Allocation is one compare-and-set: no lock, no garbage, no I/O.
+ * <p>Thread-safe. Allocation is a single compare-and-set, without locks, heap allocation or I/O.
  */
 public final class TimestampOracle implements AutoCloseable {
-    /** Most timestamps in one request: a whole millisecond. */
+    /** The maximum number of timestamps per request, equal to one millisecond. */
     public static final int MAX_COUNT = TimestampLayout.PER_MILLI;
 
     private static final Logger LOG = LoggerFactory.getLogger(TimestampOracle.class);
 
-    /** Above every timestamp: never given out, so it works as an exclusive bound. */
+    /**
+     * Greater than every timestamp. It is never allocated, so it can serve as an exclusive bound.
+     */
     private static final long END = -1L;
 
     private static final long RETRY_NANOS = Duration.ofMillis(100).toNanos();
@@ -41,20 +44,23 @@ public final class TimestampOracle implements AutoCloseable {
     private final HighWaterMarkStore store;
     private final WallClock clock;
     private final long window; // in timestamps
-    private final long lowWater; // raise the bound once fewer are left below it
+    private final long raiseThreshold; // The mark is raised when fewer timestamps than this remain.
     private final long idleNanos;
     private final Thread extender;
 
-    /** The first timestamp not given out; {@link #END} once closed or used up. */
+    /** The next unallocated timestamp, or {@link #END} if the oracle is closed or exhausted. */
     private final AtomicLong next;
 
-    /** Durable; what is given out is below it. Written by start, then by the extender only. */
-    private volatile long bound;
+    /**
+     * The durable exclusive bound on allocations. After startup, only the extender thread writes
+     * it.
+     */
+    private volatile long highWaterMark;
 
-    /** The extender was woken and has not looked yet. Saves a wake-up per request. */
-    private volatile boolean wanted;
+    /** Whether a wake-up of the extender is pending. Avoids one unpark per request. */
+    private volatile boolean wakeUpPending;
 
-    /** Why the last attempt to raise the bound failed. Written by the extender only. */
+    /** The cause of the last failure to raise the mark. Only the extender thread writes it. */
     private volatile @Nullable Throwable failure;
 
     private volatile boolean closed;
@@ -64,21 +70,21 @@ public final class TimestampOracle implements AutoCloseable {
         this.store = store;
         this.clock = clock;
         this.window = TimestampLayout.firstOf(ahead.toMillis());
-        this.lowWater = window / 2;
+        this.raiseThreshold = window / 2;
         this.idleNanos = ahead.toNanos() / 4;
         this.next = new AtomicLong(firstFree);
-        this.bound = firstFree;
+        this.highWaterMark = firstFree;
         this.extender = new Thread(this::extendUntilClosed, "tso-bound");
         extender.setDaemon(true);
     }
 
     /**
-     * Loads the last bound, makes a higher one durable, and is ready to allocate.
+     * Loads the persisted high-water mark, persists a higher one, and starts the background thread.
      *
-     * @param ahead how far the bound runs ahead of what is given out, 10 ms to 1 hour; a stall of
-     *     the disk for less than half of it is not noticed, and a restart may put timestamps this
-     *     far ahead of the clock
-     * @throws RuntimeException what {@code store} throws, if it cannot be read or written
+     * @param ahead how far the mark runs ahead of the allocated timestamps, 10 ms to 1 hour. A disk
+     *     stall shorter than half of this does not affect callers. After a crash, timestamps can be
+     *     this far ahead of the clock
+     * @throws RuntimeException if {@code store} cannot be read or written
      */
     public static TimestampOracle start(HighWaterMarkStore store, WallClock clock, Duration ahead) {
         TimestampOracle oracle = load(store, clock, ahead);
@@ -86,39 +92,39 @@ public final class TimestampOracle implements AutoCloseable {
         return oracle;
     }
 
-    /** Like {@link #start}, but nobody raises the bound any further. */
+    /** Like {@link #start}, but without the background thread that raises the mark. */
     static TimestampOracle load(HighWaterMarkStore store, WallClock clock, Duration ahead) {
         if (ahead.toMillis() < 10 || ahead.compareTo(Duration.ofHours(1)) > 0) {
             throw new IllegalArgumentException(
-                    "tso.ahead is " + ahead + ": allowed are 10 ms to 1 hour");
+                    "tso.ahead is " + ahead + "; it must be between 10 ms and 1 hour");
         }
-        // 0 is no timestamp, even if the clock says 1970.
+        // 0 is never a valid timestamp, even if the clock reads 1970.
         long firstFree = maxUnsigned(store.load(), 1);
         TimestampOracle oracle = new TimestampOracle(store, clock, ahead, firstFree);
-        oracle.raiseBound();
+        oracle.raiseMark();
         return oracle;
     }
 
     /**
-     * Gives out {@code count} timestamps in a row.
+     * Allocates {@code count} consecutive timestamps.
      *
      * @param count 1 to {@link #MAX_COUNT}
-     * @return the first; the others are the numbers that follow it
+     * @return the first timestamp
      * @throws IllegalArgumentException if {@code count} is out of range
-     * @throws TimestampsUnavailableException if no bound above them is durable
+     * @throws TimestampsUnavailableException if they would exceed the durable high-water mark
      */
     public long allocate(int count) {
         if (count < 1 || count > MAX_COUNT) {
             throw new IllegalArgumentException(
-                    "count is " + count + ": allowed are 1 to " + MAX_COUNT);
+                    "count is " + count + "; it must be between 1 and " + MAX_COUNT);
         }
         for (; ; ) {
-            long limit = bound;
+            long limit = highWaterMark;
             long from = next.get();
             long byClock = clockFloor();
             long first = maxUnsigned(from, byClock);
             if (!fits(first, count, limit)) {
-                first = from; // The clock is ahead of the bound: count on below it.
+                first = from; // The clock is past the mark, so keep counting below it.
                 if (!fits(first, count, limit)) {
                     wakeExtender();
                     throw unavailable();
@@ -126,7 +132,7 @@ public final class TimestampOracle implements AutoCloseable {
             }
             long end = first + count;
             if (next.compareAndSet(from, end)) {
-                if (isLow(limit, maxUnsigned(end, byClock))) {
+                if (needsRaise(limit, maxUnsigned(end, byClock))) {
                     wakeExtender();
                 }
                 return first;
@@ -135,16 +141,16 @@ public final class TimestampOracle implements AutoCloseable {
     }
 
     /**
-     * Gives out nothing more, and returns when the extender has ended and the bound is back at what
-     * was given out, so that the next start does not put timestamps further ahead of the clock. A
-     * disk that stalls holds it up. An interrupt cuts the wait short and stays set. A second time
-     * does nothing.
+     * Stops allocation, waits for the background thread, and lowers the persisted mark to the next
+     * unallocated timestamp, so that a clean restart does not move timestamps ahead of the clock.
+     * Blocks while the disk is stalled. An interrupt ends the wait early and leaves the interrupt
+     * flag set. Idempotent.
      */
     @Override
     public void close() {
         closed = true;
-        // A caller between its checks and its compare-and-set must fail too: once the data folder
-        // is someone else's, a timestamp from here would be behind theirs.
+        // This also fails the compare-and-set of a concurrent caller. Once another process owns the
+        // data directory, a timestamp from this one could be lower than that process's timestamps.
         long firstFree = next.getAndSet(END);
         LockSupport.unpark(extender);
         try {
@@ -154,45 +160,46 @@ public final class TimestampOracle implements AutoCloseable {
             return;
         }
         if (firstFree != END) {
-            lowerBound(firstFree);
+            lowerMark(firstFree);
         }
     }
 
-    private void lowerBound(long firstFree) {
+    private void lowerMark(long firstFree) {
         try {
             store.persist(firstFree);
         } catch (RuntimeException e) {
-            LOG.info("the timestamp bound stays where it is: {}", e.getMessage());
+            LOG.info("cannot lower the timestamp high-water mark at shutdown: {}", e.getMessage());
         }
     }
 
     private void extendUntilClosed() {
         while (!closed) {
-            if (tryRaiseBound()) {
-                wanted = false;
-                if (!isLow(bound, maxUnsigned(next.get(), clockFloor()))) {
+            if (tryRaiseMark()) {
+                wakeUpPending = false;
+                if (!needsRaise(highWaterMark, maxUnsigned(next.get(), clockFloor()))) {
                     LockSupport.parkNanos(idleNanos);
                 }
             } else {
-                // "wanted" stays set: no request may turn the pause into a busy loop.
+                // wakeUpPending stays set, so requests cannot turn the backoff into a busy loop.
                 LockSupport.parkNanos(RETRY_NANOS);
             }
         }
     }
 
-    /** Whether the bound is as high as it should be now. */
-    private boolean tryRaiseBound() {
+    /** Raises the mark if necessary. Returns false if the write failed. */
+    private boolean tryRaiseMark() {
         try {
-            raiseBound();
+            raiseMark();
             if (failure != null) {
                 LOG.info("timestamps are available again");
                 failure = null;
             }
             return true;
-        } catch (RuntimeException | Error e) { // nobody else raises it
+            // This thread must survive; no other raises the mark.
+        } catch (RuntimeException | Error e) {
             if (failure == null) {
                 LOG.warn(
-                        "cannot make a new timestamp bound durable, trying again: {}",
+                        "cannot persist the timestamp high-water mark; retrying: {}",
                         e.getMessage());
             }
             failure = e;
@@ -200,25 +207,26 @@ public final class TimestampOracle implements AutoCloseable {
         }
     }
 
-    private void raiseBound() {
+    private void raiseMark() {
         long from = next.get();
         if (from == END) {
-            return; // Closed: to take END for a timestamp would leave none to the next life.
+            return; // Closed. Persisting END would leave no timestamps after a restart.
         }
         long used = maxUnsigned(from, clockFloor());
-        if (!isLow(bound, used)) {
+        if (!needsRaise(highWaterMark, used)) {
             return;
         }
         long raised = compareUnsigned(used, END - window) < 0 ? used + window : END;
         store.persist(raised);
-        bound = raised; // after it is durable, never before
+        highWaterMark = raised; // Publish only after it is durable.
     }
 
-    private boolean isLow(long limit, long used) {
+    private boolean needsRaise(long limit, long used) {
         if (limit == END) {
-            return false; // nothing to raise it to
+            return false; // The mark cannot be raised further.
         }
-        return compareUnsigned(used, limit) >= 0 || compareUnsigned(limit - used, lowWater) < 0;
+        return compareUnsigned(used, limit) >= 0
+                || compareUnsigned(limit - used, raiseThreshold) < 0;
     }
 
     private static boolean fits(long first, int count, long limit) {
@@ -228,15 +236,15 @@ public final class TimestampOracle implements AutoCloseable {
     }
 
     private void wakeExtender() {
-        if (!wanted) {
-            wanted = true;
+        if (!wakeUpPending) {
+            wakeUpPending = true;
             LockSupport.unpark(extender);
         }
     }
 
     /**
-     * The first timestamp of the clock's millisecond. A clock outside the 46 bits is surely wrong;
-     * to follow it would use up every timestamp there is.
+     * Returns the first timestamp of the current millisecond. A clock reading outside the 46-bit
+     * range is ignored, because following it would exhaust the timestamp space.
      */
     private long clockFloor() {
         long millis = clock.millis();
@@ -248,16 +256,17 @@ public final class TimestampOracle implements AutoCloseable {
     private TimestampsUnavailableException unavailable() {
         if (closed) {
             return new TimestampsUnavailableException(
-                    "no timestamps: the placement driver is closed", null);
+                    "cannot allocate timestamps: the placement driver is closed", null);
         }
-        if (bound == END) {
+        if (highWaterMark == END) {
             return new TimestampsUnavailableException(
-                    "no timestamps: all there can be are used up", null);
+                    "cannot allocate timestamps: the timestamp space is exhausted", null);
         }
         Throwable cause = failure;
-        String why = cause == null ? "the disk has not answered yet" : cause.getMessage();
+        String reason = cause == null ? "the disk write has not completed" : cause.getMessage();
         return new TimestampsUnavailableException(
-                "no timestamps: a higher bound is not durable: " + why, cause);
+                "cannot allocate timestamps: the new high-water mark is not durable: " + reason,
+                cause);
     }
 
     private static long maxUnsigned(long a, long b) {

@@ -3,13 +3,13 @@ package io.flaredb.pd.tso;
 import org.jspecify.annotations.Nullable;
 
 /**
- * No timestamps can be given out now: a higher bound is not durable yet, because the disk stalls or
- * fails, or the oracle is closed. Nothing was given out; asking again later may succeed.
+ * Thrown when timestamps cannot be allocated because the disk is stalled or failing, or the oracle
+ * is closed. Nothing was allocated, and a later retry may succeed.
  */
 public final class TimestampsUnavailableException extends RuntimeException {
     private static final long serialVersionUID = 1L;
 
-    // No stack trace: while a disk stalls, every request ends here.
+    // The stack trace is omitted because every request throws this while the disk is stalled.
     TimestampsUnavailableException(String message, @Nullable Throwable cause) {
         super(message, cause, false, false);
     }

@@ -1,11 +1,16 @@
 package io.flaredb.pd.tso;
 
-/** Where the oracle reads the time. It may jump either way; the oracle's answers do not. */
+/**
+ * The timestamp oracle's time source. It may jump in either direction without breaking timestamp
+ * order.
+ */
 @FunctionalInterface
 public interface WallClock {
-    /** The machine's own clock. */
+    /** The system clock. */
     WallClock SYSTEM = System::currentTimeMillis;
 
-    /** Milliseconds since 1970. Called on every allocation: must not block. */
+    /**
+     * Returns milliseconds since the Unix epoch. Called on every allocation, so it must not block.
+     */
     long millis();
 }

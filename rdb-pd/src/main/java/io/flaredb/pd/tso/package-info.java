@@ -1,8 +1,9 @@
 /**
- * The timestamp oracle: 64-bit numbers that only ever grow, over restarts, crashes and clocks that
- * jump.
+ * The timestamp oracle (TSO): 64-bit timestamps that increase strictly across restarts, crashes and
+ * clock jumps.
  *
- * <p>Callers allocate on their own threads; one thread per oracle makes the bound durable.
+ * <p>Callers allocate on their own threads. One background thread per oracle persists the
+ * high-water mark.
  */
 @NullMarked
 package io.flaredb.pd.tso;

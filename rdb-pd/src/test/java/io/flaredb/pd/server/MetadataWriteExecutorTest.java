@@ -17,7 +17,7 @@ class MetadataWriteExecutorTest {
     private final AtomicInteger done = new AtomicInteger();
 
     @Test
-    void refusesWhatDoesNotFitAndFinishesWhatItTook() throws Exception {
+    void rejectsWritesWhenFullAndDrainsQueueOnShutdown() throws Exception {
         queue.add(this::write);
         assertThat(started.await(10, TimeUnit.SECONDS)).isTrue();
         for (int i = 0; i < 1_024; i++) {
@@ -25,7 +25,8 @@ class MetadataWriteExecutorTest {
         }
         assertThatThrownBy(() -> queue.add(this::write))
                 .isInstanceOf(StatusRuntimeException.class)
-                .hasMessage("RESOURCE_EXHAUSTED: 1024 changes are waiting for the disk already");
+                .hasMessage(
+                        "RESOURCE_EXHAUSTED: 1024 metadata writes are already queued; retry later");
         disk.countDown();
         queue.finish(Duration.ofSeconds(30));
         assertThat(done).hasValue(1_025);

@@ -9,7 +9,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
-/** A placement driver's process, and the switch to kill it with. */
+/** A placement driver in a child process that a test can kill. */
 final class PdProcess implements AutoCloseable {
     private final Process process;
     private final int port;
@@ -19,28 +19,29 @@ final class PdProcess implements AutoCloseable {
         this.port = port;
     }
 
-    /** Returns once it answers. */
-    static PdProcess start(Path folder, int port, Duration clockOffset) throws IOException {
-        Path log = folder.resolve("pd.log");
+    /** Starts the process and waits until it is ready. */
+    static PdProcess start(Path directory, int port, Duration clockOffset) throws IOException {
+        Path log = directory.resolve("pd.log");
         Process process =
                 new ProcessBuilder(
                                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                                 "--enable-native-access=ALL-UNNAMED",
                                 "-Xmx256m",
-                                "-XX:TieredStopAtLevel=1", // it lives for seconds
-                                // RocksDB unpacks its library there; a killed process leaves it.
-                                "-Djava.io.tmpdir=" + folder,
+                                "-XX:TieredStopAtLevel=1", // The process is short-lived.
+                                // RocksDB extracts its native library here; a killed process leaks
+                                // it.
+                                "-Djava.io.tmpdir=" + directory,
                                 "-cp",
                                 System.getProperty("java.class.path"),
                                 PdProcessMain.class.getName(),
-                                folder.resolve("pd").toString(),
+                                directory.resolve("pd").toString(),
                                 Integer.toString(port),
                                 Long.toString(clockOffset.toMillis()))
                         .redirectError(Redirect.appendTo(log.toFile()))
                         .start();
         try {
             BufferedReader out = process.inputReader(StandardCharsets.UTF_8);
-            String line = out.readLine(); // null once the process has ended
+            String line = out.readLine(); // null if the process has exited
             if (line == null) {
                 throw new IOException("did not start: " + Files.readString(log));
             }
@@ -55,12 +56,12 @@ final class PdProcess implements AutoCloseable {
         return port;
     }
 
-    /** SIGKILL, and returns when the process is gone. */
+    /** Sends SIGKILL and waits for the process to exit. */
     void kill() {
         process.destroyForcibly();
         try {
             if (!process.waitFor(20, TimeUnit.SECONDS)) {
-                throw new IllegalStateException("survived its kill");
+                throw new IllegalStateException("process did not exit after SIGKILL");
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

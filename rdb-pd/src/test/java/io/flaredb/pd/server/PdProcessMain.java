@@ -6,9 +6,9 @@ import java.io.IOException;
 import java.nio.file.Path;
 
 /**
- * A placement driver in a process of its own, for tests to kill: {@code DATA_DIR PORT
- * CLOCK_OFFSET_MILLIS}. Prints its port when ready; ends when its standard input does, so that it
- * never outlives the test.
+ * The entry point of {@link PdProcess}. Arguments: {@code DATA_DIR PORT CLOCK_OFFSET_MILLIS}.
+ * Prints the port when it is ready, and exits when standard input closes, so that it cannot outlive
+ * the test.
  */
 final class PdProcessMain {
     private PdProcessMain() {}
@@ -26,7 +26,7 @@ final class PdProcessMain {
                         failure -> {})) {
             System.out.println(server.address().port());
             while (System.in.read() >= 0) {
-                // Nothing is said to it; it waits for the end.
+                // Discard input until EOF.
             }
         }
     }

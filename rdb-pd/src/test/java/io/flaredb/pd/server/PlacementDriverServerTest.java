@@ -52,7 +52,7 @@ class PlacementDriverServerTest {
     private static final UUID B = new UUID(2, 2);
     private static final ByteString LONG_KEY = ByteString.copyFrom(new byte[4_098]);
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private PlacementDriverServer server;
     private ManagedChannel channel;
@@ -62,7 +62,7 @@ class PlacementDriverServerTest {
         server =
                 PlacementDriverServer.start(
                         ANY,
-                        folder.resolve("pd"),
+                        directory.resolve("pd"),
                         PlacementDriverOptions.defaults(),
                         failure -> {});
         channel =
@@ -81,7 +81,7 @@ class PlacementDriverServerTest {
         return PlacementDriverGrpc.newBlockingStub(channel).withDeadlineAfter(20, TimeUnit.SECONDS);
     }
 
-    private static void assertRefused(ThrowingCallable call, Status.Code code, String message) {
+    private static void assertRejected(ThrowingCallable call, Status.Code code, String message) {
         assertThatThrownBy(call)
                 .isInstanceOfSatisfying(
                         StatusRuntimeException.class,
@@ -92,7 +92,7 @@ class PlacementDriverServerTest {
     }
 
     @Test
-    void takesAClusterFromNothingToRoutes() {
+    void registersBootstrapsAndRoutes() {
         long cluster = server.clusterId();
         assertThat(stub().getClusterInfo(GetClusterInfoRequest.getDefaultInstance()))
                 .satisfies(info -> assertThat(info.getClusterId()).isEqualTo(cluster))
@@ -130,53 +130,53 @@ class PlacementDriverServerTest {
     }
 
     @Test
-    void refusesStoresThatDisagreeOnTheFirstRegions() {
+    void rejectsMismatchedInitialRegions() {
         long cluster = server.clusterId();
         long a = stub().registerStore(register(A, "127.0.0.1:1")).getStoreId();
         long b = stub().registerStore(register(B, "127.0.0.1:2")).getStoreId();
         assertThat(stub().bootstrap(bootstrap(cluster, a, 2)).getMissingStores()).isEqualTo(1);
-        assertRefused(
+        assertRejected(
                 () -> stub().bootstrap(bootstrap(cluster, b, 3)),
                 Status.Code.FAILED_PRECONDITION,
-                "all stores of a new cluster must ask for the same");
+                "all stores of a new cluster must request the same initial regions");
         assertThat(stub().bootstrap(bootstrap(cluster, b, 2)).getBootstrapped()).isTrue();
         assertThat(stub().allocatePeerId(allocate(cluster)).getPeerId()).isEqualTo(3);
     }
 
     @Test
-    void refusesWhatAStoreMayNotRegister() {
+    void rejectsInvalidRegistrations() {
         stub().registerStore(register(A, "127.0.0.1:1"));
-        assertRefused(
+        assertRejected(
                 () -> stub().registerStore(register(B, "127.0.0.1:1")),
                 Status.Code.ALREADY_EXISTS,
                 "address 127.0.0.1:1 is registered to store 1");
-        assertRefused(
+        assertRejected(
                 () ->
                         stub().registerStore(
                                         register(B, "127.0.0.1:2").toBuilder()
                                                 .setClusterId(7)
                                                 .build()),
                 Status.Code.FAILED_PRECONDITION,
-                "data folder belongs to cluster 7, this placement driver serves cluster");
-        assertRefused(
+                "data directory belongs to cluster 7, but this placement driver serves cluster");
+        assertRejected(
                 () -> stub().registerStore(register(B, "")),
                 Status.Code.INVALID_ARGUMENT,
                 "address is empty");
-        assertRefused(
+        assertRejected(
                 () -> stub().registerStore(register(B, "x")),
                 Status.Code.INVALID_ARGUMENT,
                 "address \"x\" is not host:port");
     }
 
     @Test
-    void refusesRequestsForAnotherCluster() {
+    void rejectsRequestsForAnotherCluster() {
         String message = "the request is for cluster 7, this placement driver serves cluster";
         Status.Code code = Status.Code.FAILED_PRECONDITION;
-        assertRefused(
+        assertRejected(
                 () -> stub().getRegion(GetRegionRequest.newBuilder().setClusterId(7).build()),
                 code,
                 message);
-        assertRefused(
+        assertRejected(
                 () ->
                         stub().scanRegions(
                                         ScanRegionsRequest.newBuilder()
@@ -185,33 +185,33 @@ class PlacementDriverServerTest {
                                                 .build()),
                 code,
                 message);
-        assertRefused(
+        assertRejected(
                 () -> stub().getStore(GetStoreRequest.newBuilder().setClusterId(7).build()),
                 code,
                 message);
-        assertRefused(
+        assertRejected(
                 () -> stub().listStores(ListStoresRequest.newBuilder().setClusterId(7).build()),
                 code,
                 message);
-        assertRefused(() -> stub().storeHeartbeat(heartbeat(7, 1)), code, message);
-        assertRefused(
+        assertRejected(() -> stub().storeHeartbeat(heartbeat(7, 1)), code, message);
+        assertRejected(
                 () -> stub().regionHeartbeat(report(7, region(1, "", "", 1), 0, 0)), code, message);
-        assertRefused(() -> stub().allocatePeerId(allocate(7)), code, message);
-        assertRefused(() -> stub().bootstrap(bootstrap(7, 1, 1)), code, message);
+        assertRejected(() -> stub().allocatePeerId(allocate(7)), code, message);
+        assertRejected(() -> stub().bootstrap(bootstrap(7, 1, 1)), code, message);
     }
 
     @Test
-    void refusesWhatItDoesNotKnow() {
+    void returnsNotFoundForUnknownStoreOrRegion() {
         long cluster = server.clusterId();
-        assertRefused(
+        assertRejected(
                 () -> stub().storeHeartbeat(heartbeat(cluster, 9)),
                 Status.Code.NOT_FOUND,
                 "no store 9 is registered");
-        assertRefused(
+        assertRejected(
                 () -> stub().regionHeartbeat(report(cluster, region(9, "", "", 1), 0, 0)),
                 Status.Code.NOT_FOUND,
-                "no region 9 is known");
-        assertRefused(
+                "region 9 does not exist");
+        assertRejected(
                 () ->
                         stub().getStore(
                                         GetStoreRequest.newBuilder()
@@ -223,34 +223,36 @@ class PlacementDriverServerTest {
     }
 
     @Test
-    void refusesArgumentsOutOfRange() {
+    void rejectsArgumentsOutOfRange() {
         long cluster = server.clusterId();
         Status.Code code = Status.Code.INVALID_ARGUMENT;
-        assertRefused(
+        assertRejected(
                 () -> stub().getTso(GetTsoRequest.newBuilder().setCount(0).build()),
                 code,
-                "count is 0: allowed are 1 to 262144");
-        assertRefused(
+                "count is 0; it must be between 1 and 262144");
+        assertRejected(
                 () -> stub().getTso(GetTsoRequest.newBuilder().setCount(262_145).build()),
                 code,
-                "count is 262145: allowed are 1 to 262144");
-        assertRefused(
+                "count is 262145; it must be between 1 and 262144");
+        assertRejected(
                 () -> stub().getTso(GetTsoRequest.newBuilder().setCount(-1).build()),
                 code,
-                "count is 4294967295: allowed are 1 to 262144");
+                "count is 4294967295; it must be between 1 and 262144");
         var keyed = GetRegionRequest.newBuilder().setClusterId(cluster).setKey(LONG_KEY);
-        assertRefused(
+        assertRejected(
                 () -> stub().getRegion(keyed.build()),
                 code,
-                "key is 4098 bytes: allowed are at most 4097");
+                "key is 4098 bytes; the maximum is 4097");
         var scan = ScanRegionsRequest.newBuilder().setClusterId(cluster);
-        assertRefused(
-                () -> stub().scanRegions(scan.build()), code, "limit is 0: allowed are 1 to 10000");
-        assertRefused(
+        assertRejected(
+                () -> stub().scanRegions(scan.build()),
+                code,
+                "limit is 0; it must be between 1 and 10000");
+        assertRejected(
                 () -> stub().scanRegions(scan.clone().setLimit(1).setStartKey(LONG_KEY).build()),
                 code,
                 "start_key is 4098 bytes");
-        assertRefused(
+        assertRejected(
                 () -> stub().scanRegions(scan.clone().setLimit(1).setEndKey(LONG_KEY).build()),
                 code,
                 "end_key is 4098 bytes");
@@ -264,21 +266,21 @@ class PlacementDriverServerTest {
             }
             long end = 0;
             for (int count = 1; count <= 1_000; count++) {
-                var answer = client.receive();
-                assertThat(answer.getCount()).isEqualTo(count);
-                assertThat(answer.getFirst()).isGreaterThanOrEqualTo(end);
-                end = answer.getFirst() + count;
+                var response = client.receive();
+                assertThat(response.getCount()).isEqualTo(count);
+                assertThat(response.getFirst()).isGreaterThanOrEqualTo(end);
+                end = response.getFirst() + count;
             }
         }
     }
 
     @Test
-    void aBadRequestEndsItsStreamWithTheReason() throws Exception {
+    void invalidRequestClosesStreamWithError() throws Exception {
         try (TsoClient client = new TsoClient(channel)) {
             client.send(1);
             assertThat(client.receive().getCount()).isEqualTo(1);
             client.send(0);
-            assertRefused(client::receive, Status.Code.INVALID_ARGUMENT, "count is 0");
+            assertRejected(client::receive, Status.Code.INVALID_ARGUMENT, "count is 0");
         }
     }
 
@@ -286,7 +288,7 @@ class PlacementDriverServerTest {
     void garbageOnThePortDoesNotDisturbClients() throws Exception {
         AtomicBoolean done = new AtomicBoolean();
         Random random = new Random(1);
-        Thread vandal =
+        Thread garbageSender =
                 Thread.ofPlatform()
                         .start(() -> {
                             for (int i = 0; i < 50; i++) {
@@ -303,7 +305,7 @@ class PlacementDriverServerTest {
                 last = next;
             }
         } finally {
-            vandal.join();
+            garbageSender.join();
         }
         assertThat(stub().getTso(GetTsoRequest.newBuilder().setCount(1).build()).getCount())
                 .isEqualTo(1);
@@ -315,12 +317,12 @@ class PlacementDriverServerTest {
         try (Socket socket = new Socket("127.0.0.1", server.address().port())) {
             socket.getOutputStream().write(garbage);
         } catch (IOException e) {
-            // The server may hang up while the garbage is still coming.
+            // The server may close the connection before the write completes.
         }
     }
 
     @Test
-    void answersHealthAndReflection() throws Exception {
+    void servesHealthAndReflection() throws Exception {
         assertThat(
                         HealthGrpc.newBlockingStub(channel)
                                 .check(
@@ -343,8 +345,8 @@ class PlacementDriverServerTest {
     }
 
     @Test
-    void refusesAPortThatIsTakenAndLetsGoOfTheFolder() {
-        Path other = folder.resolve("other");
+    void releasesDataDirectoryWhenPortIsInUse() {
+        Path other = directory.resolve("other");
         assertThatThrownBy(() ->
                         PlacementDriverServer.start(
                                 server.address(),
@@ -357,13 +359,13 @@ class PlacementDriverServerTest {
     }
 
     @Test
-    void endsItsStreamsAndLetsGoOfTheFolderWhenClosed() throws Exception {
+    void closesStreamsAndReleasesDataDirectoryOnClose() throws Exception {
         try (TsoClient client = new TsoClient(channel)) {
             client.send(1);
             long before = client.receive().getFirst();
             server.close();
             server.close();
-            assertRefused(
+            assertRejected(
                     client::receive,
                     Status.Code.UNAVAILABLE,
                     "the placement driver is shutting down");

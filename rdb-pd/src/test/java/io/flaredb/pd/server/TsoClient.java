@@ -11,9 +11,9 @@ import io.grpc.stub.BlockingClientCall;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
-/** One stream of timestamp requests, from one thread. */
+/** A blocking test client for one timestamp stream. Not thread-safe. */
 final class TsoClient implements AutoCloseable {
-    private static final long LIMIT_SECONDS = 20;
+    private static final long TIMEOUT_SECONDS = 20;
 
     private final BlockingClientCall<GetTsoRequest, GetTsoResponse> call;
 
@@ -24,7 +24,7 @@ final class TsoClient implements AutoCloseable {
     void send(int count) throws InterruptedException {
         try {
             GetTsoRequest request = GetTsoRequest.newBuilder().setCount(count).build();
-            call.write(request, LIMIT_SECONDS, TimeUnit.SECONDS);
+            call.write(request, TIMEOUT_SECONDS, TimeUnit.SECONDS);
         } catch (StatusException e) {
             throw asRuntime(e.getStatus());
         } catch (TimeoutException e) {
@@ -32,14 +32,14 @@ final class TsoClient implements AutoCloseable {
         }
     }
 
-    /** The answer to the oldest request that has none yet. */
+    /** Returns the response to the oldest outstanding request. */
     GetTsoResponse receive() throws InterruptedException {
         try {
-            GetTsoResponse answer = call.read(LIMIT_SECONDS, TimeUnit.SECONDS);
-            if (answer == null) {
-                throw asRuntime(Status.UNAVAILABLE.withDescription("the stream is over"));
+            GetTsoResponse response = call.read(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+            if (response == null) {
+                throw asRuntime(Status.UNAVAILABLE.withDescription("the stream is closed"));
             }
-            return answer;
+            return response;
         } catch (StatusException e) {
             throw asRuntime(e.getStatus());
         } catch (TimeoutException e) {

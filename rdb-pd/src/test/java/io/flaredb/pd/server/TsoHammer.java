@@ -20,9 +20,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Many clients that ask for timestamps as fast as they can, one call at a time and over streams,
- * and note when they asked, when they were answered, and what. Calls that fail are forgotten and
- * made anew.
+ * Runs many concurrent unary and streaming timestamp clients at full speed, and records the start
+ * time, end time and result of each call. Failed calls are not recorded.
  */
 final class TsoHammer implements AutoCloseable {
     private static final int CHANNELS = 4;
@@ -30,14 +29,17 @@ final class TsoHammer implements AutoCloseable {
     private static final int STREAMS_PER_CHANNEL = 2;
     private static final int PIPELINED = 16;
 
-    /** Times are {@link System#nanoTime}; the timestamps are {@code first} to {@code end - 1}. */
-    record Answer(long askedNanos, long answeredNanos, long first, long end) {}
+    /**
+     * One successful call, which returned {@code first} to {@code end - 1}. Times are from {@link
+     * System#nanoTime}.
+     */
+    record Allocation(long startNanos, long endNanos, long first, long end) {}
 
     private final List<ManagedChannel> channels = new ArrayList<>();
-    private final List<Future<List<Answer>>> workers = new ArrayList<>();
+    private final List<Future<List<Allocation>>> workers = new ArrayList<>();
     private final ExecutorService threads = Executors.newCachedThreadPool();
-    private final AtomicLong unaryAnswers = new AtomicLong();
-    private final AtomicLong streamAnswers = new AtomicLong();
+    private final AtomicLong unaryResponses = new AtomicLong();
+    private final AtomicLong streamResponses = new AtomicLong();
     private volatile boolean stopping;
 
     TsoHammer(int port, long seed) {
@@ -47,30 +49,30 @@ final class TsoHammer implements AutoCloseable {
             channels.add(channel);
             for (int i = 0; i < UNARY_PER_CHANNEL; i++) {
                 Random random = new Random(seed + workers.size());
-                workers.add(threads.submit(() -> askOneByOne(channel, random)));
+                workers.add(threads.submit(() -> runUnaryClient(channel, random)));
             }
             for (int i = 0; i < STREAMS_PER_CHANNEL; i++) {
                 Random random = new Random(seed + workers.size());
-                workers.add(threads.submit(() -> askByStream(channel, random)));
+                workers.add(threads.submit(() -> runStreamingClient(channel, random)));
             }
         }
     }
 
-    /** The fewer of the answers by single calls and those by streams. */
-    long answersOfEachKind() {
-        return Math.min(unaryAnswers.get(), streamAnswers.get());
+    /** Returns the smaller of the unary and the streaming response counts. */
+    long responsesOfEachKind() {
+        return Math.min(unaryResponses.get(), streamResponses.get());
     }
 
-    /** The placement driver is back: connect at once. */
+    /** Resets the connection backoff, for use after the placement driver has restarted. */
     void reconnect() {
         channels.forEach(ManagedChannel::resetConnectBackoff);
     }
 
-    /** Stops asking, and returns all answers. */
-    List<Answer> stop() throws Exception {
+    /** Stops the clients and returns all recorded allocations. */
+    List<Allocation> stop() throws Exception {
         stopping = true;
-        List<Answer> all = new ArrayList<>();
-        for (Future<List<Answer>> worker : workers) {
+        List<Allocation> all = new ArrayList<>();
+        for (Future<List<Allocation>> worker : workers) {
             all.addAll(worker.get(1, TimeUnit.MINUTES));
         }
         return all;
@@ -83,77 +85,77 @@ final class TsoHammer implements AutoCloseable {
         threads.close();
     }
 
-    /** No timestamp twice, and none that is below one that was known before it was asked for. */
-    static void check(List<Answer> answers) {
-        List<Answer> byValue = new ArrayList<>(answers);
-        byValue.sort(comparingLong(Answer::first));
+    /** Asserts that timestamps are unique and consistent with the real-time order of the calls. */
+    static void check(List<Allocation> allocations) {
+        List<Allocation> byValue = new ArrayList<>(allocations);
+        byValue.sort(comparingLong(Allocation::first));
         for (int i = 1; i < byValue.size(); i++) {
-            Answer before = byValue.get(i - 1);
+            Allocation before = byValue.get(i - 1);
             assertThat(byValue.get(i).first())
                     .as("%s after %s", byValue.get(i), before)
                     .isGreaterThanOrEqualTo(before.end());
         }
-        List<Answer> byAsked = new ArrayList<>(answers);
-        byAsked.sort(comparingLong(Answer::askedNanos));
-        PriorityQueue<Answer> open = new PriorityQueue<>(comparingLong(Answer::answeredNanos));
-        long known = 0; // end of the highest run answered before the one looked at was asked for
-        for (Answer answer : byAsked) {
-            while (!open.isEmpty() && open.element().answeredNanos() < answer.askedNanos()) {
+        List<Allocation> byStart = new ArrayList<>(allocations);
+        byStart.sort(comparingLong(Allocation::startNanos));
+        PriorityQueue<Allocation> open = new PriorityQueue<>(comparingLong(Allocation::endNanos));
+        long known = 0; // the highest end among calls that completed before this one started
+        for (Allocation allocation : byStart) {
+            while (!open.isEmpty() && open.element().endNanos() < allocation.startNanos()) {
                 known = Math.max(known, open.remove().end());
             }
-            assertThat(answer.first())
-                    .as("%s, though %d was known", answer, known - 1)
+            assertThat(allocation.first())
+                    .as("%s started after %d had been returned", allocation, known - 1)
                     .isGreaterThanOrEqualTo(known);
-            open.add(answer);
+            open.add(allocation);
         }
     }
 
-    private List<Answer> askOneByOne(ManagedChannel channel, Random random) {
-        List<Answer> answers = new ArrayList<>();
+    private List<Allocation> runUnaryClient(ManagedChannel channel, Random random) {
+        List<Allocation> allocations = new ArrayList<>();
         while (!stopping) {
             GetTsoRequest request = GetTsoRequest.newBuilder().setCount(count(random)).build();
-            long asked = System.nanoTime();
+            long started = System.nanoTime();
             try {
                 GetTsoResponse response =
                         PlacementDriverGrpc.newBlockingStub(channel)
                                 .withWaitForReady()
                                 .withDeadlineAfter(20, TimeUnit.SECONDS)
                                 .getTso(request);
-                answers.add(answer(asked, response));
-                unaryAnswers.incrementAndGet();
+                allocations.add(allocation(started, response));
+                unaryResponses.incrementAndGet();
             } catch (StatusRuntimeException e) {
                 Thread.onSpinWait();
             }
         }
-        return answers;
+        return allocations;
     }
 
-    private List<Answer> askByStream(ManagedChannel channel, Random random)
+    private List<Allocation> runStreamingClient(ManagedChannel channel, Random random)
             throws InterruptedException {
-        List<Answer> answers = new ArrayList<>();
+        List<Allocation> allocations = new ArrayList<>();
         while (!stopping) {
             try (TsoClient client = new TsoClient(channel)) {
                 while (!stopping) {
-                    long[] asked = new long[PIPELINED];
+                    long[] started = new long[PIPELINED];
                     for (int i = 0; i < PIPELINED; i++) {
-                        asked[i] = System.nanoTime();
+                        started[i] = System.nanoTime();
                         client.send(count(random));
                     }
                     for (int i = 0; i < PIPELINED; i++) {
-                        answers.add(answer(asked[i], client.receive()));
-                        streamAnswers.incrementAndGet();
+                        allocations.add(allocation(started[i], client.receive()));
+                        streamResponses.incrementAndGet();
                     }
                 }
             } catch (StatusRuntimeException e) {
                 Thread.onSpinWait();
             }
         }
-        return answers;
+        return allocations;
     }
 
-    private static Answer answer(long askedNanos, GetTsoResponse response) {
-        return new Answer(
-                askedNanos,
+    private static Allocation allocation(long startNanos, GetTsoResponse response) {
+        return new Allocation(
+                startNanos,
                 System.nanoTime(),
                 response.getFirst(),
                 response.getFirst() + response.getCount());

@@ -9,39 +9,41 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Timestamps over real connections, from a process that is killed while it gives them out. */
+/**
+ * Checks timestamp order over real connections while the placement driver is killed and restarted.
+ */
 class TsoHammerTest {
-    private static final long ANSWERS_PER_LIFE = 5_000; // of each kind: some seconds
+    private static final long RESPONSES_PER_RESTART = 5_000; // per RPC type; takes a few seconds
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void noTimestampRepeatsOrFallsBackOverKillsAndAClockSetBack() throws Exception {
+    void timestampsIncreaseAcrossKillsAndClockRollback() throws Exception {
         long seed = System.nanoTime();
-        PdProcess first = PdProcess.start(folder, 0, Duration.ZERO);
+        PdProcess first = PdProcess.start(directory, 0, Duration.ZERO);
         try (TsoHammer hammer = new TsoHammer(first.port(), seed)) {
             try (first) {
-                awaitAnswers(hammer);
+                awaitResponses(hammer);
             }
-            try (PdProcess second = PdProcess.start(folder, first.port(), Duration.ZERO)) {
+            try (PdProcess second = PdProcess.start(directory, first.port(), Duration.ZERO)) {
                 hammer.reconnect();
-                awaitAnswers(hammer);
+                awaitResponses(hammer);
                 assertThat(second.port()).isEqualTo(first.port());
             }
-            try (PdProcess third = PdProcess.start(folder, first.port(), Duration.ofHours(-1))) {
+            try (PdProcess third = PdProcess.start(directory, first.port(), Duration.ofHours(-1))) {
                 hammer.reconnect();
-                awaitAnswers(hammer);
-                List<TsoHammer.Answer> answers = hammer.stop();
+                awaitResponses(hammer);
+                List<TsoHammer.Allocation> allocations = hammer.stop();
                 assertThat(third.port()).isEqualTo(first.port());
-                assertThat(answers).as("seed %d", seed).hasSizeGreaterThan(30_000);
-                TsoHammer.check(answers);
+                assertThat(allocations).as("seed %d", seed).hasSizeGreaterThan(30_000);
+                TsoHammer.check(allocations);
             }
         }
     }
 
-    private static void awaitAnswers(TsoHammer hammer) {
-        long before = hammer.answersOfEachKind();
+    private static void awaitResponses(TsoHammer hammer) {
+        long before = hammer.responsesOfEachKind();
         await().atMost(Duration.ofMinutes(2))
-                .until(() -> hammer.answersOfEachKind() >= before + ANSWERS_PER_LIFE);
+                .until(() -> hammer.responsesOfEachKind() >= before + RESPONSES_PER_RESTART);
     }
 }

@@ -29,27 +29,27 @@ class TsoStreamTest {
         return GetTsoResponse.newBuilder().setFirst(first).setCount(count).setClusterId(7).build();
     }
 
-    private void ask(int count) {
+    private void send(int count) {
         stream.onNext(GetTsoRequest.newBuilder().setCount(count).build());
     }
 
     @Test
-    void answersEachRequestInOrderAndAsksForAnother() {
+    void respondsInOrderAndGrantsOneCreditPerRequest() {
         assertThat(call.requested).isEqualTo(32);
-        ask(5);
-        ask(1);
-        assertThat(call.answers).containsExactly(timestamps(100, 5), timestamps(105, 1));
+        send(5);
+        send(1);
+        assertThat(call.responses).containsExactly(timestamps(100, 5), timestamps(105, 1));
         assertThat(call.requested).isEqualTo(34);
     }
 
     @Test
-    void asksForNoMoreWhileTheClientDoesNotTakeTheAnswers() {
+    void withholdsCreditsWhileClientIsNotReading() {
         call.ready = false;
         for (int i = 0; i < 32; i++) {
-            ask(1);
+            send(1);
         }
         assertThat(call.requested).isEqualTo(32);
-        assertThat(call.answers).hasSize(32);
+        assertThat(call.responses).hasSize(32);
         call.ready = true;
         call.onReady.run();
         assertThat(call.requested).isEqualTo(64);
@@ -58,45 +58,45 @@ class TsoStreamTest {
     }
 
     @Test
-    void anErrorEndsTheStream() {
-        ask(-1);
-        ask(1);
+    void errorClosesStream() {
+        send(-1);
+        send(1);
         assertThat(call.status().getCode()).isEqualTo(Status.Code.INVALID_ARGUMENT);
         assertThat(call.status().getDescription())
-                .isEqualTo("count is 4294967295: allowed are 1 to 262144");
-        assertThat(call.answers).isEmpty();
+                .isEqualTo("count is 4294967295; it must be between 1 and 262144");
+        assertThat(call.responses).isEmpty();
         assertThat(endedStreams).containsExactly(stream);
     }
 
     @Test
-    void isOverOnceEitherSideEndsIt() {
+    void ignoresEventsAfterClose() {
         stream.end(Status.UNAVAILABLE);
-        ask(1);
+        send(1);
         stream.onCompleted();
         stream.end(Status.INTERNAL);
-        assertThat(call.answers).isEmpty();
+        assertThat(call.responses).isEmpty();
         assertThat(call.status().getCode()).isEqualTo(Status.Code.UNAVAILABLE);
         assertThat(call.completed).isFalse();
         assertThat(endedStreams).containsExactly(stream);
     }
 
     @Test
-    void aClientThatWentAwayIsForgotten() {
+    void deregistersStreamWhenClientCancels() {
         call.onCancel.run();
-        ask(1);
-        assertThat(call.answers).isEmpty();
+        send(1);
+        assertThat(call.responses).isEmpty();
         assertThat(endedStreams).containsExactly(stream);
     }
 
     @Test
-    void aStreamThatGrpcHasEndedIsForgotten() {
+    void deregistersStreamWhenGrpcClosesIt() {
         call.onClose.run();
         assertThat(endedStreams).containsExactly(stream);
     }
 
-    /** A call whose client is the test. */
+    /** A fake server call that lets the test act as the client. */
     private static final class FakeCall extends ServerCallStreamObserver<GetTsoResponse> {
-        final List<GetTsoResponse> answers = new ArrayList<>();
+        final List<GetTsoResponse> responses = new ArrayList<>();
         boolean ready = true;
         boolean completed;
         int requested;
@@ -110,8 +110,8 @@ class TsoStreamTest {
         }
 
         @Override
-        public void onNext(GetTsoResponse answer) {
-            answers.add(answer);
+        public void onNext(GetTsoResponse response) {
+            responses.add(response);
         }
 
         @Override

@@ -5,7 +5,7 @@ import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
-/** A disk that can be told to stall or to fail. */
+/** An in-memory high-water mark store that can simulate a stalled or failing disk. */
 final class FakeHighWaterMarkStore implements HighWaterMarkStore {
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition changed = lock.newCondition();

@@ -1,6 +1,6 @@
 package io.flaredb.pd.tso;
 
-/** A clock that stands still until it is told otherwise. */
+/** A clock that changes only when the test sets it. */
 final class ManualClock implements WallClock {
     private volatile long millis;
 

@@ -8,15 +8,14 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
- * Timestamps given out to several threads at once could have been given out one after another: each
- * above all before it, also while the clock moves. Raising the bound is no part of it: {@link
- * TimestampOracleRaceTest} has that.
+ * Checks that concurrent timestamp allocation is linearizable, including while the clock advances.
+ * {@link TimestampOracleRaceTest} covers raising the high-water mark.
  */
-@Tag("lincheck") // runs in a JVM of its own, see pom.xml
+@Tag("lincheck") // runs in a separate JVM; see pom.xml
 class TimestampOracleLincheckTest {
     private static final long FIRST_MILLIS = 5;
 
-    /** Public, as everything in it, since Lincheck makes and calls it by reflection. */
+    /** The implementation under test. Public because Lincheck accesses it by reflection. */
     public static class Oracle {
         private final ManualClock clock = new ManualClock(FIRST_MILLIS);
         private final TimestampOracle oracle =
@@ -38,7 +37,7 @@ class TimestampOracleLincheckTest {
         }
     }
 
-    /** What an oracle should do, by one thread. */
+    /** The sequential specification. */
     public static class Sequence {
         private long millis = FIRST_MILLIS;
         private long next;
@@ -63,7 +62,7 @@ class TimestampOracleLincheckTest {
     }
 
     @Test
-    void givesOutOneAfterTheOtherInEachInterleaving() {
+    void isLinearizableUnderModelChecking() {
         new ModelCheckingOptions()
                 .iterations(10)
                 .invocationsPerIteration(500)
@@ -74,7 +73,7 @@ class TimestampOracleLincheckTest {
     }
 
     @Test
-    void givesOutOneAfterTheOtherUnderStress() {
+    void isLinearizableUnderStress() {
         new StressOptions()
                 .iterations(10)
                 .invocationsPerIteration(500)

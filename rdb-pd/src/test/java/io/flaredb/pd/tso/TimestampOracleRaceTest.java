@@ -16,7 +16,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 
-/** Many threads, a clock that jumps about and a disk that stalls and fails, all at once. */
+/** Allocates from many threads while the clock jumps and the disk stalls and fails. */
 class TimestampOracleRaceTest {
     private static final long NOW = 1_800_000_000_000L;
     private static final int THREADS = 8;
@@ -29,7 +29,7 @@ class TimestampOracleRaceTest {
     }
 
     @Test
-    void noTimestampIsGivenOutTwiceNorBeforeItsBoundIsDurable() throws Exception {
+    void timestampsAreUniqueAndBelowDurableMark() throws Exception {
         long seed = System.nanoTime();
         ManualClock clock = new ManualClock(NOW);
         FakeHighWaterMarkStore store = new FakeHighWaterMarkStore(0);
@@ -37,7 +37,8 @@ class TimestampOracleRaceTest {
         AtomicBoolean done = new AtomicBoolean();
         try (TimestampOracle oracle = TimestampOracle.start(store, clock, Duration.ofMillis(10));
                 ExecutorService threads = Executors.newFixedThreadPool(THREADS + 1)) {
-            Future<?> weather = threads.submit(() -> disturb(new Random(seed), clock, store, done));
+            Future<?> faultInjector =
+                    threads.submit(() -> injectFaults(new Random(seed), clock, store, done));
             List<Callable<List<Run>>> tasks = new ArrayList<>();
             for (int i = 0; i < THREADS; i++) {
                 Random random = new Random(seed + 1 + i);
@@ -49,7 +50,7 @@ class TimestampOracleRaceTest {
                 }
             } finally {
                 done.set(true);
-                weather.get(1, TimeUnit.MINUTES);
+                faultInjector.get(1, TimeUnit.MINUTES);
             }
         }
         assertThat(runs).as("seed %d", seed).hasSize(THREADS * RUNS_PER_THREAD);
@@ -76,7 +77,7 @@ class TimestampOracleRaceTest {
             }
             if (run.first() < end || run.end() > store.durable()) {
                 throw new AssertionError(
-                        run + " after " + end + " with the bound at " + store.durable());
+                        run + " after " + end + " with the high-water mark at " + store.durable());
             }
             end = run.end();
             runs.add(run);
@@ -84,7 +85,7 @@ class TimestampOracleRaceTest {
         return runs;
     }
 
-    private static void disturb(
+    private static void injectFaults(
             Random random, ManualClock clock, FakeHighWaterMarkStore store, AtomicBoolean done) {
         while (!done.get()) {
             switch (random.nextInt(5)) {
@@ -94,7 +95,7 @@ class TimestampOracleRaceTest {
                 default -> store.recover();
             }
             int writes = store.writes();
-            // On to the next disturbance when this one had its effect, or soon.
+            // Inject the next fault after a write has completed, or after a short random delay.
             await().pollDelay(Duration.ZERO)
                     .pollInterval(Duration.ofMillis(1))
                     .until(() -> done.get() || store.writes() > writes || random.nextInt(3) == 0);

@@ -30,12 +30,12 @@ class TimestampOracleTest {
     }
 
     @Test
-    void beginsWithTheClock() {
+    void startsAtCurrentTime() {
         assertThat(start().allocate(1)).isEqualTo(firstOf(NOW));
     }
 
     @Test
-    void givesOutRunsThatFollowEachOther() {
+    void allocatesContiguousRanges() {
         TimestampOracle oracle = start();
         long first = oracle.allocate(1);
         assertThat(oracle.allocate(10)).isEqualTo(first + 1);
@@ -60,16 +60,16 @@ class TimestampOracleTest {
 
     @ParameterizedTest
     @ValueSource(ints = {0, -1, Integer.MIN_VALUE, MAX_COUNT + 1, Integer.MAX_VALUE})
-    void refusesACountOutOfRange(int count) {
+    void rejectsCountOutOfRange(int count) {
         TimestampOracle oracle = start();
         assertThatThrownBy(() -> oracle.allocate(count))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessage("count is %d: allowed are 1 to 262144", count);
+                .hasMessage("count is %d; it must be between 1 and 262144", count);
         assertThat(oracle.allocate(MAX_COUNT)).isEqualTo(firstOf(NOW));
     }
 
     @Test
-    void aClockSetBackChangesNothing() {
+    void ignoresBackwardClockJump() {
         TimestampOracle oracle = start();
         long before = oracle.allocate(1);
         clock.set(NOW - 3_600_000);
@@ -77,17 +77,17 @@ class TimestampOracleTest {
     }
 
     @Test
-    void aRestartBeginsAtTheLastBoundEvenWithTheClockSetBack() {
+    void resumesAtHighWaterMarkAfterRestartWithClockSetBack() {
         TimestampOracle first = start();
         first.allocate(100);
         first.close();
-        long bound = store.durable();
+        long mark = store.durable();
         clock.set(NOW - 3_600_000);
-        assertThat(start().allocate(1)).isEqualTo(bound);
+        assertThat(start().allocate(1)).isEqualTo(mark);
     }
 
     @Test
-    void manyRestartsInARowPutTimestampsNoFurtherAhead() {
+    void cleanRestartsDoNotAdvanceTimestamps() {
         for (int i = 0; i < 10; i++) {
             start().close();
         }
@@ -98,14 +98,14 @@ class TimestampOracleTest {
     }
 
     @Test
-    void aRestartFollowsAClockThatIsPastTheLastBound() {
+    void resumesAtClockWhenItIsPastHighWaterMark() {
         start().close();
         clock.set(NOW + 3_600_000);
         assertThat(start().allocate(1)).isEqualTo(firstOf(NOW + 3_600_000));
     }
 
     @Test
-    void countsOnBelowTheBoundUntilTheBoundHasFollowedAClockThatJumpedAhead() {
+    void followsForwardClockJumpOnlyAfterNewMarkIsDurable() {
         TimestampOracle oracle = start();
         long before = oracle.allocate(1);
         store.stall();
@@ -116,26 +116,26 @@ class TimestampOracleTest {
     }
 
     @Test
-    void raisesTheBoundBeforeItIsReached() {
+    void raisesMarkBeforeItIsReached() {
         TimestampOracle oracle = start();
-        long bound = store.durable();
+        long mark = store.durable();
         oracle.allocate(MAX_COUNT);
-        // More than half of what the bound allows is used now, less than all.
+        // Use more than half of the window, but not all of it.
         for (int millis = 1; millis < AHEAD.toMillis() * 3 / 4; millis++) {
             oracle.allocate(MAX_COUNT);
         }
-        await().until(() -> Long.compareUnsigned(store.durable(), bound) > 0);
+        await().until(() -> Long.compareUnsigned(store.durable(), mark) > 0);
     }
 
     @Test
-    void keepsTheBoundAheadOfTheClockThoughNobodyAsks() {
+    void keepsMarkAheadOfClockWhileIdle() {
         start();
         clock.set(NOW + 60_000);
         await().until(() -> Long.compareUnsigned(store.durable(), firstOf(NOW + 60_000)) > 0);
     }
 
     @Test
-    void aStalledDiskStopsAnswersAtTheBoundUntilItGoesOn() {
+    void failsAtMarkWhileDiskIsStalled() {
         TimestampOracle oracle = start();
         store.stall();
         long last = allocateUntilUnavailable(oracle);
@@ -143,14 +143,14 @@ class TimestampOracleTest {
         assertThatThrownBy(() -> oracle.allocate(1))
                 .isInstanceOf(TimestampsUnavailableException.class)
                 .hasMessage(
-                        "no timestamps: a higher bound is not durable: the disk has not answered"
-                                + " yet");
+                        "cannot allocate timestamps: the new high-water mark is not"
+                                + " durable: the disk write has not completed");
         store.recover();
         assertThat(allocateOnceAvailable(oracle)).isEqualTo(last + 1);
     }
 
     @Test
-    void aFailingDiskStopsAnswersAtTheBoundAndTellsWhy() {
+    void failsAtMarkWithCauseWhileDiskIsFailing() {
         TimestampOracle oracle = start();
         store.fail("no space left");
         long last = allocateUntilUnavailable(oracle);
@@ -158,20 +158,20 @@ class TimestampOracleTest {
         await().untilAsserted(() ->
                 assertThatThrownBy(() -> oracle.allocate(1))
                         .hasMessage(
-                                "no timestamps: a higher bound is not durable: no"
-                                        + " space left"));
+                                "cannot allocate timestamps: the new high-water mark"
+                                        + " is not durable: no space left"));
         store.recover();
         assertThat(allocateOnceAvailable(oracle)).isEqualTo(last + 1);
     }
 
     @Test
-    void doesNotStartWithoutADurableBound() {
+    void failsToStartWhenMarkCannotBePersisted() {
         store.fail("no space left");
         assertThatThrownBy(this::start).hasMessage("no space left");
     }
 
     @Test
-    void endsWithTheLastTimestampThereIsAndNeverWraps() {
+    void failsInsteadOfWrappingAround() {
         FakeHighWaterMarkStore nearTheEnd = new FakeHighWaterMarkStore(-1L - 3L * MAX_COUNT);
         TimestampOracle oracle = TimestampOracle.start(nearTheEnd, clock, AHEAD);
         started.add(oracle);
@@ -181,13 +181,13 @@ class TimestampOracleTest {
         assertThat(oracle.allocate(1)).isEqualTo(-2L);
         assertThatThrownBy(() -> oracle.allocate(1))
                 .isInstanceOf(TimestampsUnavailableException.class)
-                .hasMessage("no timestamps: all there can be are used up");
+                .hasMessage("cannot allocate timestamps: the timestamp space is exhausted");
         assertThat(nearTheEnd.durable()).isEqualTo(-1L);
     }
 
     @ParameterizedTest
     @ValueSource(longs = {-1, Long.MIN_VALUE, TimestampLayout.MAX_MILLIS + 1, Long.MAX_VALUE})
-    void doesNotFollowAClockThatCannotBeRight(long millis) {
+    void ignoresClockOutOfRange(long millis) {
         TimestampOracle oracle = start();
         long before = oracle.allocate(1);
         clock.set(millis);
@@ -195,20 +195,20 @@ class TimestampOracleTest {
     }
 
     @Test
-    void neverGivesOutZero() {
+    void neverAllocatesZero() {
         clock.set(0);
         assertThat(start().allocate(1)).isEqualTo(1);
     }
 
     @Test
-    void closedItRefusesAndLeavesRoomForTheNextLife() {
+    void rejectsAllocationAfterCloseAndResumesAfterRestart() {
         TimestampOracle oracle = start();
         long last = oracle.allocate(1);
         oracle.close();
         oracle.close();
         assertThatThrownBy(() -> oracle.allocate(1))
                 .isInstanceOf(TimestampsUnavailableException.class)
-                .hasMessage("no timestamps: the placement driver is closed");
+                .hasMessage("cannot allocate timestamps: the placement driver is closed");
         long next = start().allocate(1);
         assertThat(next).isGreaterThan(last);
         assertThat(next / PER_MILLI).isLessThanOrEqualTo(NOW + AHEAD.toMillis());
@@ -216,10 +216,10 @@ class TimestampOracleTest {
 
     @ParameterizedTest
     @ValueSource(longs = {0, 9, 3_600_001})
-    void refusesToRunAheadByTooLittleOrTooMuch(long millis) {
+    void rejectsWindowOutOfRange(long millis) {
         assertThatThrownBy(() -> TimestampOracle.start(store, clock, Duration.ofMillis(millis)))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessageContaining("allowed are 10 ms to 1 hour");
+                .hasMessageContaining("must be between 10 ms and 1 hour");
     }
 
     private TimestampOracle start() {
@@ -228,18 +228,18 @@ class TimestampOracleTest {
         return oracle;
     }
 
-    /** The last timestamp before the oracle gave up. */
+    /** Allocates until the oracle fails, and returns the last timestamp. */
     private static long allocateUntilUnavailable(TimestampOracle oracle) {
-        // Large steps first, since single ones would take millions.
+        // Use large steps first; single allocations would take millions of calls.
         long last = 0;
         for (int step : new int[] {MAX_COUNT, 1_024, 1}) {
             try {
                 for (int i = 0; i < 10_000; i++) {
                     last = oracle.allocate(step) + step - 1;
                 }
-                throw new AssertionError("never stopped in steps of " + step);
+                throw new AssertionError("allocation never failed with step " + step);
             } catch (TimestampsUnavailableException e) {
-                assertThat(e).hasMessageStartingWith("no timestamps: ");
+                assertThat(e).hasMessageStartingWith("cannot allocate timestamps: ");
             }
         }
         return last;

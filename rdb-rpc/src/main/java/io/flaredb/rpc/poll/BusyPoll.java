@@ -6,109 +6,112 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
 /**
- * Lets a thread that has run out of work look for more for up to a millisecond, before it sleeps.
- * To wake a processor takes up to 50 us in a virtual machine, and a write passes four threads. See
- * "Polling" in docs/performance/fast-path.md; Linux does likewise for its idle processors
- * (haltpoll).
+ * Lets an idle thread poll for work for up to one millisecond before it blocks.
  *
- * <p>Between two looks any other thread may have the processor. That costs more than it saves if
- * work seldom comes in time, or the other thread keeps the processor: one that sleeps gets it back
- * sooner. So a thread polls only while it has credit. Each poll in vain costs its time; each that
- * finds work earns 0.1 ms, and so do 10 ms that pass.
+ * <p>Waking a CPU core takes up to 50 microseconds in a virtual machine, and a write passes through
+ * four threads. Polling avoids these wake-ups, as Linux's haltpoll does for idle cores.
  *
- * <p>Nothing polls unless the process has {@linkplain #allow allowed} it. An instance belongs to
- * one thread.
+ * <p>The thread yields between checks. Polling is a net loss if work rarely arrives in time, or if
+ * another thread then keeps the core, because the scheduler favors a thread that blocked. A thread
+ * therefore polls only while it has credit. An unsuccessful poll costs its duration. A successful
+ * poll earns 0.1 ms, and so does every 10 ms of elapsed time.
+ *
+ * <p>Polling is disabled until the process calls {@link #allow}. An instance is confined to one
+ * thread.
  */
 public final class BusyPoll {
-    private static final long LONGEST_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
-    private static final long EARNED_NANOS = TimeUnit.MICROSECONDS.toNanos(100);
+    private static final long MAX_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final long SUCCESS_CREDIT_NANOS = TimeUnit.MICROSECONDS.toNanos(100);
 
-    /** Of the time that passes, one part in so many is credit. */
-    private static final long PARTS = 100;
+    /** Elapsed time divided by this value is added to the credit. */
+    private static final long ELAPSED_TIME_DIVISOR = 100;
 
-    /** Also the most that one poll costs: the whole process may have been stopped. */
-    private static final long MOST_CREDIT_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+    /** Also caps the cost of one poll, which can appear very long if the process was paused. */
+    private static final long MAX_CREDIT_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
 
-    /** For the threads on a write's way: to clients, to other stores, to the log. */
-    private static final Semaphore SEATS = new Semaphore(3);
+    /**
+     * One permit for each thread on the write path: client I/O, replication I/O and the Raft log.
+     */
+    private static final Semaphore PERMITS = new Semaphore(3);
 
     private static volatile boolean allowed;
 
-    private final Semaphore seats;
+    private final Semaphore permits;
     private final LongSupplier clockNanos;
     private long creditNanos;
-    private long creditedNanos; // of the clock: the time until then has been counted
+    private long creditedNanos; // The clock reading up to which elapsed time has been credited.
 
-    /** Whether there is work. Never blocks. */
-    public interface Look<E extends Exception> {
-        boolean findsWork() throws E;
+    /** Checks whether work is available. Must not block. */
+    public interface WorkCheck<E extends Exception> {
+        boolean hasWork() throws E;
     }
 
     public BusyPoll() {
-        this(SEATS, System::nanoTime);
+        this(PERMITS, System::nanoTime);
     }
 
-    /** With other seats and another clock, for tests. */
-    BusyPoll(Semaphore seats, LongSupplier clockNanos) {
-        this.seats = seats;
+    /** Visible for tests. */
+    BusyPoll(Semaphore permits, LongSupplier clockNanos) {
+        this.permits = permits;
         this.clockNanos = clockNanos;
         this.creditedNanos = clockNanos.getAsLong();
     }
 
     /**
-     * Lets threads of this process poll from now on, three at a time: under a steady load of some
-     * thousand requests a second, they keep as many processors busy that nobody else wants.
+     * Enables polling in this process, for at most three threads at a time. Under a steady load of
+     * a few thousand requests per second, they keep up to three otherwise idle cores busy.
      */
     public static void allow() {
         allowed = true;
     }
 
     /**
-     * Whether this process has time to spare for it: several processors, and no quota of their time
-     * that it would use up. Reads the files of Linux's control groups.
+     * Returns whether this process has spare CPU for polling: more than one core, and no cgroup CPU
+     * quota that polling would consume. Reads the Linux cgroup files.
      */
     public static boolean isAffordable() {
         return Runtime.getRuntime().availableProcessors() > 1 && !CpuQuota.isSet(Path.of("/"));
     }
 
     /**
-     * Looks again and again, if that is worth it.
+     * Polls for work if polling is enabled and this thread has credit.
      *
-     * @return false: nothing was found, perhaps without a look; the caller sleeps as it would have
+     * @return true if work is available; false if the caller should block as usual
      */
-    public <E extends Exception> boolean poll(Look<E> look) throws E {
+    public <E extends Exception> boolean poll(WorkCheck<E> check) throws E {
         if (!allowed) {
             return false;
         }
         long startNanos = clockNanos.getAsLong();
-        earn((startNanos - creditedNanos) / PARTS);
+        earn((startNanos - creditedNanos) / ELAPSED_TIME_DIVISOR);
         creditedNanos = startNanos;
-        if (creditNanos <= 0 || !seats.tryAcquire()) {
+        if (creditNanos <= 0 || !permits.tryAcquire()) {
             return false;
         }
         try {
-            return pollSince(startNanos, look);
+            return pollSince(startNanos, check);
         } finally {
-            seats.release();
+            permits.release();
         }
     }
 
-    @SuppressWarnings("ThreadPriorityCheck") // without it others wait, and all is lost again
-    private <E extends Exception> boolean pollSince(long startNanos, Look<E> look) throws E {
-        long tookNanos = 0;
-        while (tookNanos < LONGEST_NANOS) {
-            if (look.findsWork()) {
-                earn(EARNED_NANOS);
+    // Without yielding, polling would delay runnable threads.
+    @SuppressWarnings("ThreadPriorityCheck")
+    private <E extends Exception> boolean pollSince(long startNanos, WorkCheck<E> check) throws E {
+        long elapsedNanos = 0;
+        while (elapsedNanos < MAX_POLL_NANOS) {
+            if (check.hasWork()) {
+                earn(SUCCESS_CREDIT_NANOS);
                 return true;
             }
             Thread.yield();
-            tookNanos = clockNanos.getAsLong() - startNanos;
+            elapsedNanos = clockNanos.getAsLong() - startNanos;
         }
-        creditNanos -= Math.min(tookNanos, MOST_CREDIT_NANOS);
+        creditNanos -= Math.min(elapsedNanos, MAX_CREDIT_NANOS);
         return false;
     }
 
     private void earn(long nanos) {
-        creditNanos = Math.min(creditNanos + nanos, MOST_CREDIT_NANOS);
+        creditNanos = Math.min(creditNanos + nanos, MAX_CREDIT_NANOS);
     }
 }

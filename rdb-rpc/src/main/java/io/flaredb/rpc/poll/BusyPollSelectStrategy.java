@@ -7,10 +7,10 @@ import io.grpc.netty.shaded.io.netty.util.IntSupplier;
 import io.grpc.netty.shaded.io.netty.util.concurrent.SingleThreadEventExecutor;
 import java.nio.channels.spi.SelectorProvider;
 
-/** How an event loop waits for sockets and tasks: with a {@link BusyPoll} before it sleeps. */
+/** A Netty select strategy that runs a {@link BusyPoll} before the event loop blocks in select. */
 public final class BusyPollSelectStrategy implements SelectStrategy {
-    /** Tells Netty to go on with the sockets that were selected last, if any, and with tasks. */
-    private static final int GO_ON = 0;
+    /** Tells Netty to skip the blocking select and process any selected keys and queued tasks. */
+    private static final int SKIP_SELECT = 0;
 
     private final SingleThreadEventExecutor loop;
     private final BusyPoll poll;
@@ -20,7 +20,7 @@ public final class BusyPollSelectStrategy implements SelectStrategy {
         this.poll = poll;
     }
 
-    /** For a group of event loops on Java's own sockets. */
+    /** Returns a factory of NIO handlers that use this strategy, for an event loop group. */
     public static IoHandlerFactory handlers() {
         return loop -> {
             var select =
@@ -35,10 +35,12 @@ public final class BusyPollSelectStrategy implements SelectStrategy {
         if (hasTasks) {
             return selectNow.get();
         }
-        return poll.poll(() -> hasWork(selectNow)) ? GO_ON : SELECT;
+        return poll.poll(() -> hasWork(selectNow)) ? SKIP_SELECT : SELECT;
     }
 
-    /** To select takes back a wake-up, so what that may have been for is looked at afterwards. */
+    /**
+     * {@code selectNow} clears a pending wake-up, so the causes of a wake-up are checked after it.
+     */
     private boolean hasWork(IntSupplier selectNow) throws Exception {
         return selectNow.get() > 0 || loop.pendingTasks() > 0 || loop.isShuttingDown();
     }

@@ -6,26 +6,26 @@ import java.nio.file.Path;
 import java.util.List;
 
 /**
- * Whether Linux stops this process once it has used some processor time, as it does in a container
- * with a limit. Java tells only how many processors that comes to.
+ * Detects whether Linux throttles this process with a cgroup CPU quota, as in a container with a
+ * CPU limit. The JVM exposes only the equivalent number of cores.
  */
 final class CpuQuota {
     private CpuQuota() {}
 
     /**
-     * Whether a control group of the process, or one above it, has a quota. What cannot be read has
-     * none.
+     * Returns whether one of the process's cgroups or their ancestors has a quota. Unreadable files
+     * count as no quota.
      *
-     * @param root of the file system
+     * @param root the root of the file system
      */
     static boolean isSet(Path root) {
         Path groups = root.resolve("sys/fs/cgroup");
         for (String line : lines(root.resolve("proc/self/cgroup"))) {
-            String[] fields = line.split(":/?", 3); // number, controllers, path
+            String[] fields = line.split(":/?", 3); // hierarchy ID, controllers, path
             if (fields.length < 3) {
                 continue;
             }
-            if (fields[1].isEmpty() && isSet(groups, fields[2], "cpu.max")) { // version 2
+            if (fields[1].isEmpty() && isSet(groups, fields[2], "cpu.max")) { // cgroup v2
                 return true;
             }
             if (List.of(fields[1].split(",")).contains("cpu")
@@ -36,10 +36,13 @@ final class CpuQuota {
         return false;
     }
 
-    /** Without a quota the file says "max" or -1. A container may see its own group as the top. */
-    private static boolean isSet(Path top, String own, String file) {
-        for (Path group = top.resolve(own);
-                group != null && group.startsWith(top);
+    /**
+     * Without a quota, the file contains "max" or -1. In a container, the process's cgroup may be
+     * mounted as the root.
+     */
+    private static boolean isSet(Path mount, String cgroupPath, String file) {
+        for (Path group = mount.resolve(cgroupPath);
+                group != null && group.startsWith(mount);
                 group = group.getParent()) {
             if (lines(group.resolve(file)).stream().anyMatch(line -> line.matches("\\d.*"))) {
                 return true;
@@ -52,7 +55,7 @@ final class CpuQuota {
         try {
             return Files.readAllLines(file);
         } catch (IOException e) {
-            return List.of(); // no Linux, or no such controller
+            return List.of(); // Not Linux, or the controller is not mounted.
         }
     }
 }

@@ -11,7 +11,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** What happens while the sockets are being selected has had its wake-up taken back. */
+/** Checks that events are not missed when {@code selectNow} clears their wake-up. */
 class BusyPollSelectStrategyTest {
     private final DefaultEventExecutor loop = new DefaultEventExecutor();
     private final AtomicLong clockNanos = new AtomicLong();
@@ -29,12 +29,12 @@ class BusyPollSelectStrategyTest {
         loop.shutdownGracefully(0, 0, TimeUnit.SECONDS).syncUninterruptibly();
     }
 
-    /** What the loop itself makes of it. */
-    private int choice(int readySockets, Runnable meanwhile) throws Exception {
+    /** Runs the strategy on the loop's thread and returns its decision. */
+    private int decide(int readySockets, Runnable duringSelect) throws Exception {
         return loop.submit(() ->
                         select.calculateStrategy(
                                 () -> {
-                                    meanwhile.run();
+                                    duringSelect.run();
                                     return readySockets;
                                 },
                                 false))
@@ -42,23 +42,23 @@ class BusyPollSelectStrategyTest {
     }
 
     @Test
-    void sleepsIfNothingComes() throws Exception {
-        assertThat(choice(0, () -> {})).isEqualTo(SelectStrategy.SELECT);
+    void blocksWhenIdle() throws Exception {
+        assertThat(decide(0, () -> {})).isEqualTo(SelectStrategy.SELECT);
     }
 
     @Test
-    void goesOnWithASocketThatIsReady() throws Exception {
-        assertThat(choice(1, () -> {})).isNotNegative();
+    void doesNotBlockWhenSocketIsReady() throws Exception {
+        assertThat(decide(1, () -> {})).isNotNegative();
     }
 
     @Test
-    void goesOnWithATaskThatCameMeanwhile() throws Exception {
-        assertThat(choice(0, () -> loop.execute(() -> {}))).isNotNegative();
+    void doesNotBlockWhenTaskArrivesDuringSelect() throws Exception {
+        assertThat(decide(0, () -> loop.execute(() -> {}))).isNotNegative();
     }
 
     @Test
-    void doesNotSleepThroughItsEnd() throws Exception {
-        assertThat(choice(0, () -> loop.shutdownGracefully(0, 0, TimeUnit.SECONDS)))
+    void doesNotBlockWhenShutdownStartsDuringSelect() throws Exception {
+        assertThat(decide(0, () -> loop.shutdownGracefully(0, 0, TimeUnit.SECONDS)))
                 .isNotNegative();
     }
 }

@@ -11,29 +11,29 @@ import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** On a clock that only the test moves. */
+/** Tests the polling credit with a manual clock. */
 class BusyPollTest {
-    private static final long LOOK_NANOS = MICROSECONDS.toNanos(10);
+    private static final long CHECK_NANOS = MICROSECONDS.toNanos(10);
 
-    private long nowNanos = Long.MAX_VALUE - SECONDS.toNanos(61); // it will overflow
+    private long nowNanos = Long.MAX_VALUE - SECONDS.toNanos(61); // Overflows during the test.
     private long polledNanos;
-    private final Semaphore seats = new Semaphore(1);
-    private final BusyPoll poll = new BusyPoll(seats, () -> nowNanos);
+    private final Semaphore permits = new Semaphore(1);
+    private final BusyPoll poll = new BusyPoll(permits, () -> nowNanos);
 
     @BeforeEach
-    void allowAndRest() {
+    void enableWithFullCredit() {
         BusyPoll.allow();
         nowNanos += SECONDS.toNanos(60);
     }
 
-    /** Polls for work that comes after a time, and sleeps for what is left of that. */
-    private boolean await(long nanos, long lookNanos) {
+    /** Polls for work that arrives after {@code nanos}, then advances the clock to its arrival. */
+    private boolean await(long nanos, long checkNanos) {
         long startNanos = nowNanos;
         boolean found =
                 poll.poll(() -> {
-                    boolean isThere = nowNanos - startNanos >= nanos;
-                    nowNanos += isThere ? 0 : lookNanos;
-                    return isThere;
+                    boolean arrived = nowNanos - startNanos >= nanos;
+                    nowNanos += arrived ? 0 : checkNanos;
+                    return arrived;
                 });
         polledNanos += nowNanos - startNanos;
         nowNanos = startNanos + Math.max(nanos, nowNanos - startNanos);
@@ -41,18 +41,18 @@ class BusyPollTest {
     }
 
     private boolean awaitMicros(long micros) {
-        return await(MICROSECONDS.toNanos(micros), LOOK_NANOS);
+        return await(MICROSECONDS.toNanos(micros), CHECK_NANOS);
     }
 
     @Test
-    void givesUpAfterAMillisecond() {
+    void stopsPollingAfterOneMillisecond() {
         assertThat(awaitMicros(900)).isTrue();
         assertThat(awaitMicros(5_000)).isFalse();
         assertThat(polledNanos).isEqualTo(MICROSECONDS.toNanos(900 + 1_000));
     }
 
     @Test
-    void goesOnWhereWorkIsSeldomLate() {
+    void keepsPollingWhenWorkIsRarelyLate() {
         for (int i = 1; i <= 10_000; i++) {
             boolean late = i % 15 == 0;
             assertThat(awaitMicros(late ? 2_000 : 200)).isEqualTo(!late);
@@ -60,17 +60,17 @@ class BusyPollTest {
     }
 
     @Test
-    void takesLittleOfTheTimeOfAStoreWithFewWrites() {
+    void pollsUnderTwoPercentOfTimeAtLowWriteRate() {
         long startNanos = nowNanos;
         for (int i = 0; i < 2_000; i++) {
-            awaitMicros(200); // for the disk
-            awaitMicros(5_000); // for the next write
+            awaitMicros(200); // disk sync
+            awaitMicros(5_000); // idle until the next write
         }
         assertThat(polledNanos).isLessThan((nowNanos - startNanos) / 50);
     }
 
     @Test
-    void losesLittleTimeToThreadsThatKeepTheProcessor() {
+    void pollsUnderTwoPercentOfTimeUnderCpuContention() {
         long startNanos = nowNanos;
         for (int i = 0; i < 50_000; i++) {
             await(MICROSECONDS.toNanos(200), MILLISECONDS.toNanos(4));
@@ -79,9 +79,9 @@ class BusyPollTest {
     }
 
     @Test
-    void beginsAgainWithinASecondOnceWorkComesInTime() {
+    void resumesPollingWithinOneSecondWhenLoadReturns() {
         while (polledNanos < SECONDS.toNanos(3_600)) {
-            await(MICROSECONDS.toNanos(200), SECONDS.toNanos(600)); // the process is stopped
+            await(MICROSECONDS.toNanos(200), SECONDS.toNanos(600)); // Simulates a paused process.
         }
         for (int i = 0; i < 1_000; i++) {
             awaitMicros(2_000);
@@ -93,20 +93,20 @@ class BusyPollTest {
     }
 
     @Test
-    void doesNotLookWhileOthersHaveAllSeats() {
-        seats.acquireUninterruptibly();
+    void doesNotPollWithoutPermit() {
+        permits.acquireUninterruptibly();
         assertThat(poll.poll(() -> true)).isFalse();
-        seats.release();
+        permits.release();
         assertThat(poll.poll(() -> true)).isTrue();
     }
 
     @Test
-    void givesItsSeatBackIfALookFails() {
-        BusyPoll.Look<IOException> failing =
+    void releasesPermitWhenCheckThrows() {
+        BusyPoll.WorkCheck<IOException> failing =
                 () -> {
                     throw new IOException("closed");
                 };
         assertThatThrownBy(() -> poll.poll(failing)).hasMessage("closed");
-        assertThat(seats.availablePermits()).isOne();
+        assertThat(permits.availablePermits()).isOne();
     }
 }

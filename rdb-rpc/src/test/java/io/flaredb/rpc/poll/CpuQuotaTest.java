@@ -27,7 +27,7 @@ class CpuQuotaTest {
                     4:cpuset:/own           | cpu/own/cpu.cfs_quota_us | 200000        | false
                     nonsense                | cpu.max                  | 200000 100000 | false
                     """)
-    void findsAQuotaOfItsOwnGroupOrOfOneAbove(
+    void detectsQuotaOnCgroupOrAncestor(
             String group, String file, String text, boolean isSet, @TempDir Path root)
             throws IOException {
         write(root.resolve("proc/self/cgroup"), "9:memory:/other\n" + group);
@@ -37,7 +37,7 @@ class CpuQuotaTest {
     }
 
     @Test
-    void findsNoneWhereThereAreNoGroups(@TempDir Path root) {
+    void detectsNoQuotaWithoutCgroups(@TempDir Path root) {
         assertThat(CpuQuota.isSet(root)).isFalse();
     }
 
