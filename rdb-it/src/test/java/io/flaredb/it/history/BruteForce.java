@@ -6,15 +6,16 @@ import java.util.Set;
 import java.util.stream.IntStream;
 
 /**
- * Tries all orders of a tiny history of one key. Too slow to be used, and too simple to be wrong.
+ * Reference linearizability checker that tries every order of a tiny single-key history. It is too
+ * slow for real histories, but simple enough to validate {@link Search}.
  */
 final class BruteForce<S, I, O> {
     private final Register<S, I, O> register;
     private final List<Operation<I, O>> history;
     private final Set<Position<S>> tried = new HashSet<>();
 
-    /** How far an order has got. Different orders meet here, and go on alike. */
-    private record Position<S>(S state, List<Integer> left) {}
+    /** A search position: the register state and the operations that are not yet linearized. */
+    private record Position<S>(S state, List<Integer> remaining) {}
 
     private BruteForce(Register<S, I, O> register, List<Operation<I, O>> history) {
         this.register = register;
@@ -24,31 +25,32 @@ final class BruteForce<S, I, O> {
     static <S, I, O> boolean isLinearizable(
             Register<S, I, O> register, List<Operation<I, O>> history) {
         return new BruteForce<>(register, history)
-                .canGoOn(register.initial(), IntStream.range(0, history.size()).boxed().toList());
+                .canComplete(
+                        register.initial(), IntStream.range(0, history.size()).boxed().toList());
     }
 
-    private boolean canGoOn(S state, List<Integer> left) {
-        if (left.stream().allMatch(i -> history.get(i).isUnknown())) {
+    private boolean canComplete(S state, List<Integer> remaining) {
+        if (remaining.stream().allMatch(i -> history.get(i).isUnknown())) {
             return true;
         }
-        if (!tried.add(new Position<>(state, left))) {
+        if (!tried.add(new Position<>(state, remaining))) {
             return false;
         }
-        return left.stream()
-                .filter(i -> mayBeNext(i, left))
-                .anyMatch(i -> canPlace(state, i, left));
+        return remaining.stream()
+                .filter(i -> mayBeNext(i, remaining))
+                .anyMatch(i -> canPlace(state, i, remaining));
     }
 
-    private boolean mayBeNext(int index, List<Integer> left) {
+    private boolean mayBeNext(int index, List<Integer> remaining) {
         long calledAt = history.get(index).calledAt();
-        return left.stream().noneMatch(i -> history.get(i).returnedAt() < calledAt);
+        return remaining.stream().noneMatch(i -> history.get(i).returnedAt() < calledAt);
     }
 
-    private boolean canPlace(S state, int index, List<Integer> left) {
+    private boolean canPlace(S state, int index, List<Integer> remaining) {
         Operation<I, O> operation = history.get(index);
-        List<Integer> rest = left.stream().filter(i -> i != index).toList();
+        List<Integer> rest = remaining.stream().filter(i -> i != index).toList();
         return register.ways(state, operation.input()).stream()
                 .filter(way -> operation.output().map(way.output()::equals).orElse(true))
-                .anyMatch(way -> canGoOn(way.after(), rest));
+                .anyMatch(way -> canComplete(way.after(), rest));
     }
 }

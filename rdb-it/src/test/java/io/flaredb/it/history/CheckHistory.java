@@ -8,13 +8,15 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Checks histories kept in files: each a {@link HistoryFile}, or a {@link JepsenLog}. The command
- * behind {@code scripts/check-history.sh}. Exit codes, of several the first that applies: 2 the
- * arguments are wrong, 3 a file can't be read or is no history, 1 one is not linearizable, 4 one is
- * undecided, 0 all are linearizable.
+ * Checks history files for linearizability; the entry point of {@code scripts/check-history.sh}.
+ * Each file is a {@link HistoryFile} or a {@link JepsenLog}.
+ *
+ * <p>The exit code is the first of these that applies: 2 for invalid arguments, 3 if a file is
+ * unreadable or malformed, 1 if a history is not linearizable, 4 if a check is undecided, and
+ * otherwise 0.
  */
 public final class CheckHistory {
-    static final int WRONG_USAGE = 2;
+    static final int INVALID_USAGE = 2;
     static final int UNREADABLE = 3;
     static final int NOT_LINEARIZABLE = 1;
     static final int UNDECIDED = 4;
@@ -22,44 +24,45 @@ public final class CheckHistory {
     private CheckHistory() {}
 
     /**
-     * Checks files, and exits with the verdict.
+     * Checks the files and exits with the verdict.
      *
-     * @param args the timeout of each file in seconds, then the files
+     * @param args the timeout per file in seconds, followed by the files
      */
     public static void main(String[] args) {
         System.exit(run(List.of(args)));
     }
 
-    /** Prints a line for each file, and below it what is wrong with it; returns the exit code. */
-    @SuppressWarnings("SystemOut") // it is a command
+    /** Prints a verdict and any violations for each file, and returns the exit code. */
+    @SuppressWarnings("SystemOut") // command-line tool
     static int run(List<String> args) {
         Optional<Duration> timeout = args.isEmpty() ? Optional.empty() : timeout(args.getFirst());
         if (timeout.isEmpty() || args.size() < 2) {
             System.err.println(
-                    "check-history: needs a timeout of 1 to 86400 seconds, and files: "
+                    "check-history: expected a timeout between 1 and 86400 seconds"
+                            + " and at least one file, got: "
                             + String.join(" ", args));
-            return WRONG_USAGE;
+            return INVALID_USAGE;
         }
-        // One key may use half of the heap: the history needs room too.
+        // The search for one key may use half of the heap; the history needs the rest.
         Limits limits = new Limits(timeout.get(), Runtime.getRuntime().maxMemory() / 2);
         boolean unreadable = false;
-        boolean wrong = false;
+        boolean violated = false;
         boolean undecided = false;
         for (String file : args.subList(1, args.size())) {
             try {
                 Report report = check(Path.of(file), limits);
                 System.out.print(file + " " + report);
-                wrong |= report.verdict() == Report.Verdict.VIOLATION;
+                violated |= report.verdict() == Report.Verdict.VIOLATION;
                 undecided |= report.verdict() == Report.Verdict.UNDECIDED;
             } catch (IOException | IllegalArgumentException e) {
-                System.err.println("check-history: " + file + " can't be read: " + reason(e));
+                System.err.println("check-history: " + file + " cannot be read: " + reason(e));
                 unreadable = true;
             }
         }
         if (unreadable) {
             return UNREADABLE;
         }
-        if (wrong) {
+        if (violated) {
             return NOT_LINEARIZABLE;
         }
         return undecided ? UNDECIDED : 0;
@@ -84,7 +87,7 @@ public final class CheckHistory {
         return new Linearizability<>(new EtcdRegister(), limits).check(log);
     }
 
-    /** Those of files that are not there have nothing but the name as their message. */
+    /** Includes the exception type, because the message for a missing file is only its name. */
     private static String reason(Exception e) {
         String what = e.getClass().getSimpleName() + ": " + e.getMessage();
         return !(e instanceof IOException) || e.getCause() == null

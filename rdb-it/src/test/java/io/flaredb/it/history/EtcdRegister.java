@@ -3,30 +3,30 @@ package io.flaredb.it.history;
 import java.util.Optional;
 
 /**
- * A register of numbers without versions, swapped by value: the one of Jepsen's test of etcd. Its
- * state is its value, empty if absent.
+ * Model of the register in Jepsen's etcd test: an integer without a version, with compare-and-swap
+ * by value. The state is the value, or empty if the key is absent.
  */
 final class EtcdRegister
         implements Model<Optional<Integer>, EtcdRegister.Input, EtcdRegister.Output> {
 
-    /** What may be asked. */
+    /** A request. */
     sealed interface Input {
         record Read() implements Input {}
 
         record Write(int value) implements Input {}
 
-        /** Writes a value if another is there. */
+        /** Writes {@code value} if the register holds {@code expected}. */
         record Swap(int expected, int value) implements Input {}
     }
 
-    /** What may be answered. */
+    /** A response. */
     sealed interface Output {
         record Found(Optional<Integer> value) implements Output {}
 
-        /** A write or swap took effect. */
+        /** A write or compare-and-swap succeeded. */
         record Done() implements Output {}
 
-        /** A swap met another value. */
+        /** A compare-and-swap found a different value. */
         record Refused() implements Output {}
     }
 

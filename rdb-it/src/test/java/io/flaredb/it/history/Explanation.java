@@ -8,11 +8,12 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /**
- * How far a search came: the latest return at which it got stuck, and of the ways to get there the
- * one with most known operations and, of those, fewest of unknown outcome.
+ * Records the furthest point that a failed search reached, in order to explain the violation. The
+ * furthest point is the latest return at which the search got stuck. Ties prefer more completed
+ * operations, then fewer operations with an unknown outcome.
  */
 final class Explanation<S, I, O> {
-    /** Of anything. */
+    /** Maximum number of entries in each list of an explanation. */
     static final int MOST_TO_SHOW = 12;
 
     private long firstReturn = -1;
@@ -24,12 +25,13 @@ final class Explanation<S, I, O> {
     private final Set<S> states = new LinkedHashSet<>();
 
     /**
-     * Notes that the search got stuck in this state.
+     * Records that the search got stuck in a state.
      *
-     * @param returned when the first operation not placed returned
-     * @param known number of known operations placed
-     * @param unknown number of operations of unknown outcome placed
-     * @return whether that is further than ever, and {@link #tell} should be told
+     * @param returned return time of the first operation that is not linearized
+     * @param known number of completed operations linearized so far
+     * @param unknown number of operations with an unknown outcome linearized so far
+     * @return whether this is the furthest point so far, in which case the caller calls {@link
+     *     #tell}
      */
     boolean isWorthTelling(S state, long returned, int known, int unknown) {
         if (returned < firstReturn) {
@@ -52,7 +54,7 @@ final class Explanation<S, I, O> {
         return true;
     }
 
-    /** Keeps what is to be shown. */
+    /** Stores the details of the furthest point. */
     void tell(
             Collection<Operation<I, O>> lastPlaced,
             Operation<I, O> unplaced,

@@ -14,7 +14,7 @@ import java.util.NoSuchElementException;
 import java.util.Optional;
 
 /**
- * Histories as text, to be checked or looked at later.
+ * Reads and writes histories as text files.
  *
  * <pre>
  * flaredb-history 1 versioned
@@ -23,15 +23,15 @@ import java.util.Optional;
  * end 2
  * </pre>
  *
- * <p>The first line names the {@link Kind} of keys; a line without an output is of an operation of
- * unknown outcome. Keys and values are URL-encoded. The last line has the number of operations, so
- * that a file that was cut short is no history.
+ * <p>The first line names the {@link Kind} of key. A line without an output is an operation with an
+ * unknown outcome. Keys and values are URL-encoded. The last line holds the number of operations,
+ * so that a truncated file is detected.
  *
- * @param <I> what clients ask
- * @param <O> what clients are told
+ * @param <I> request type
+ * @param <O> response type
  */
 public final class HistoryFile<I, O> {
-    /** Which keys a file is about. */
+    /** The key space of a history. */
     public enum Kind {
         RAW,
         VERSIONED
@@ -49,17 +49,17 @@ public final class HistoryFile<I, O> {
         this.model = model;
     }
 
-    /** Histories of raw keys. */
+    /** Returns the format for raw keys. */
     public static HistoryFile<RawRegister.Input, RawRegister.Output> raw() {
         return new HistoryFile<>(Kind.RAW, new RawNotation(), new RawRegister());
     }
 
-    /** Histories of versioned keys. */
+    /** Returns the format for CAS keys. */
     public static HistoryFile<VersionedRegister.Input, VersionedRegister.Output> versioned() {
         return new HistoryFile<>(Kind.VERSIONED, new VersionedNotation(), new VersionedRegister());
     }
 
-    /** Whether a file begins like a history of this form. */
+    /** Returns whether a file starts with the header of this format. */
     static boolean isOne(Path file) throws IOException {
         byte[] magic = MAGIC.getBytes(StandardCharsets.US_ASCII);
         try (InputStream in = Files.newInputStream(file)) {
@@ -68,9 +68,9 @@ public final class HistoryFile<I, O> {
     }
 
     /**
-     * Reads a file of either kind and checks it.
+     * Reads a history of either kind and checks it.
      *
-     * @throws IOException if it can't be read, or is no whole history
+     * @throws IOException if the file is unreadable, malformed or truncated
      */
     public static Report check(Path file, Limits limits) throws IOException {
         return switch (kind(file)) {
@@ -87,7 +87,7 @@ public final class HistoryFile<I, O> {
                     return kind;
                 }
             }
-            throw new IOException(file + " does not begin like a history: " + first);
+            throw new IOException(file + " does not start with a history header: " + first);
         }
     }
 
@@ -103,7 +103,7 @@ public final class HistoryFile<I, O> {
         return new Linearizability<>(model, limits).check(read(file));
     }
 
-    /** Writes a history; not synced. */
+    /** Writes a history, without fsync. */
     public void write(Path file, List<Operation<I, O>> history) throws IOException {
         try (Writer writer = Files.newBufferedWriter(file)) {
             writer.write(header(kind) + "\n");
@@ -133,22 +133,22 @@ public final class HistoryFile<I, O> {
     /**
      * Reads a history.
      *
-     * @throws IOException if it can't be read, or is no whole history of this kind
+     * @throws IOException if the file is unreadable, malformed, truncated or of the other kind
      */
     public List<Operation<I, O>> read(Path file) throws IOException {
         List<Operation<I, O>> history = new ArrayList<>();
         try (BufferedReader reader = Files.newBufferedReader(file)) {
             if (!header(kind).equals(reader.readLine())) {
-                throw new IOException(file + " does not begin with " + header(kind));
+                throw new IOException(file + " does not start with " + header(kind));
             }
             while (true) {
                 String line = reader.readLine();
                 if (line == null) {
-                    throw new IOException(file + " was cut short: it has no line of its end");
+                    throw new IOException(file + " is truncated: the end line is missing");
                 }
                 if (line.equals("end " + history.size())) {
                     if (reader.readLine() != null) {
-                        throw new IOException(file + " goes on behind its end");
+                        throw new IOException(file + " has data after its end line");
                     }
                     return history;
                 }
@@ -156,7 +156,7 @@ public final class HistoryFile<I, O> {
             }
         } catch (IllegalArgumentException
                 | IndexOutOfBoundsException
-                | NoSuchElementException e) { // a line has no input, say
+                | NoSuchElementException e) { // for example, a missing input
             throw new IOException(file + ", operation " + (history.size() + 1), e);
         }
     }
@@ -169,7 +169,8 @@ public final class HistoryFile<I, O> {
         int colon = words.indexOf(":");
         if (colon < 0) {
             if (!words.get(2).equals("-")) {
-                throw new IllegalArgumentException("returned without an output: " + line);
+                throw new IllegalArgumentException(
+                        "operation has a return time but no output: " + line);
             }
             I input = notation.readInput(words.subList(4, words.size()));
             return Operation.unknown(client, key, calledAt, input);

@@ -14,17 +14,17 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class HistoryFileTest {
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private Path file = Path.of("");
 
     @BeforeEach
-    void nameTheFile() {
-        file = folder.resolve("history");
+    void createPath() {
+        file = directory.resolve("history");
     }
 
     @Test
-    void readsBackWhatItWroteOfVersionedKeys() throws IOException {
+    void roundTripsCasHistory() throws IOException {
         List<Operation<VersionedRegister.Input, VersionedRegister.Output>> history =
                 new Plot<VersionedRegister.Input, VersionedRegister.Output>()
                         .then(
@@ -43,6 +43,8 @@ class HistoryFileTest {
                                 new VersionedRegister.Input.Put(-1L, "b"),
                                 new VersionedRegister.Output.At(-1L))
                         .unknown(new VersionedRegister.Input.Delete(-1L))
+                        .unknown(new VersionedRegister.Input.Overwrite("c"))
+                        .unknown(new VersionedRegister.Input.RangeDelete())
                         .then(
                                 new VersionedRegister.Input.Get(),
                                 new VersionedRegister.Output.Absent())
@@ -56,7 +58,7 @@ class HistoryFileTest {
     }
 
     @Test
-    void readsBackWhatItWroteOfRawKeys() throws IOException {
+    void roundTripsRawHistory() throws IOException {
         List<Operation<RawRegister.Input, RawRegister.Output>> history =
                 new Plot<RawRegister.Input, RawRegister.Output>()
                         .then(new RawRegister.Input.Put("-"), new RawRegister.Output.Done())
@@ -77,33 +79,33 @@ class HistoryFileTest {
     }
 
     @Test
-    void refusesAHistoryThatWasCutShort() throws IOException {
+    void rejectsTruncatedFile() throws IOException {
         Files.writeString(file, "flaredb-history 1 raw\n0 1 2 =k put =a : done\n");
 
         assertThatThrownBy(() -> HistoryFile.check(file, Limits.DEFAULT))
                 .isInstanceOf(IOException.class)
-                .hasMessageContaining("cut short");
+                .hasMessageContaining("truncated");
     }
 
     @Test
-    void refusesAHistoryThatGoesOnBehindItsEnd() throws IOException {
+    void rejectsDataAfterEndLine() throws IOException {
         Files.writeString(
                 file,
                 "flaredb-history 1 raw\n0 1 2 =k put =a : done\nend 1\n0 3 4 =k get : found -\n");
 
         assertThatThrownBy(() -> HistoryFile.check(file, Limits.DEFAULT))
                 .isInstanceOf(IOException.class)
-                .hasMessageContaining("behind its end");
+                .hasMessageContaining("after its end");
     }
 
     @Test
-    void refusesWhatIsNoHistory() throws IOException {
+    void rejectsMalformedFile() throws IOException {
         Files.writeString(file, "hello\n");
         assertThatThrownBy(() -> HistoryFile.check(file, Limits.DEFAULT))
                 .isInstanceOf(IOException.class)
                 .hasMessageContaining("hello");
 
-        for (String wrong :
+        for (String malformed :
                 List.of(
                         "0 1 2 =k put =a : swapped 3",
                         "0 1 2 =k put =a",
@@ -112,9 +114,9 @@ class HistoryFileTest {
                         "0 1 2 =k : done",
                         "0 1",
                         "")) {
-            Files.writeString(file, "flaredb-history 1 raw\n" + wrong + "\nend 1\n");
+            Files.writeString(file, "flaredb-history 1 raw\n" + malformed + "\nend 1\n");
             assertThatThrownBy(() -> HistoryFile.check(file, Limits.DEFAULT))
-                    .as(wrong)
+                    .as(malformed)
                     .isInstanceOf(IOException.class)
                     .hasMessageContaining("operation 1");
         }

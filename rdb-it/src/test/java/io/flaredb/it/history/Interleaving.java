@@ -8,15 +8,15 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Records a history of clients that use one register in a random order of calls, effects and
- * returns. Some never learn how an operation ended, and its effect comes much later, or never.
+ * Generates a history by interleaving the calls, effects and returns of several clients of one
+ * register at random. Some operations get an unknown outcome; they take effect much later or never.
  */
 final class Interleaving<S, I, O> {
     private final class Pending {
         final int client;
         final long calledAt;
         final I input;
-        @Nullable O output; // null: no effect yet
+        @Nullable O output; // null until the operation takes effect
 
         Pending(int client, long calledAt, I input) {
             this.client = client;
@@ -30,12 +30,14 @@ final class Interleaving<S, I, O> {
     private final Random random;
     private final int unknownPercent;
     private final List<Operation<I, O>> history = new ArrayList<>();
-    private final List<Pending> late = new ArrayList<>(); // effect of an unknown one still to come
+    private final List<Pending> delayed = new ArrayList<>(); // unknown outcome, effect pending
     private S state;
     private long time;
 
     /**
-     * @param inputs a random next input, given the register's state
+     * Creates a generator.
+     *
+     * @param inputs returns a random request for the register's current state
      */
     Interleaving(
             Register<S, I, O> register, Function<S, I> inputs, Random random, int unknownPercent) {
@@ -46,7 +48,7 @@ final class Interleaving<S, I, O> {
         this.state = register.initial();
     }
 
-    /** A linearizable history of one key, in the order of returns. */
+    /** Returns a linearizable single-key history, ordered by return time. */
     List<Operation<I, O>> record(int clients, int operations) {
         List<Optional<Pending>> busy = new ArrayList<>();
         for (int client = 0; client < clients; client++) {
@@ -54,16 +56,16 @@ final class Interleaving<S, I, O> {
         }
         while (history.size() < operations) {
             int client = random.nextInt(clients);
-            busy.set(client, goOn(client, busy.get(client)));
-            if (!late.isEmpty() && random.nextInt(8) == 0) {
-                takeEffect(late.remove(random.nextInt(late.size())));
+            busy.set(client, advance(client, busy.get(client)));
+            if (!delayed.isEmpty() && random.nextInt(8) == 0) {
+                takeEffect(delayed.remove(random.nextInt(delayed.size())));
             }
         }
-        busy.forEach(open -> open.ifPresent(this::forget));
+        busy.forEach(open -> open.ifPresent(this::recordUnknown));
         return List.copyOf(history);
     }
 
-    private Optional<Pending> goOn(int client, Optional<Pending> current) {
+    private Optional<Pending> advance(int client, Optional<Pending> current) {
         if (current.isEmpty()) {
             return Optional.of(new Pending(client, ++time, inputs.apply(state)));
         }
@@ -80,15 +82,15 @@ final class Interleaving<S, I, O> {
             return Optional.empty();
         }
         if (random.nextInt(100) < unknownPercent) {
-            forget(pending);
+            recordUnknown(pending);
             if (random.nextBoolean()) {
-                late.add(pending);
+                delayed.add(pending);
             }
             return Optional.empty();
         }
         takeEffect(pending);
         if (random.nextInt(100) < unknownPercent) {
-            forget(pending);
+            recordUnknown(pending);
             return Optional.empty();
         }
         return current;
@@ -96,12 +98,12 @@ final class Interleaving<S, I, O> {
 
     private void takeEffect(Pending pending) {
         List<Register.Way<S, O>> ways = register.ways(state, pending.input);
-        Register.Way<S, O> way = ways.get(random.nextInt(ways.size()));
-        state = way.after();
-        pending.output = way.output();
+        Register.Way<S, O> transition = ways.get(random.nextInt(ways.size()));
+        state = transition.after();
+        pending.output = transition.output();
     }
 
-    private void forget(Pending pending) {
+    private void recordUnknown(Pending pending) {
         history.add(Operation.unknown(pending.client, "key", pending.calledAt, pending.input));
     }
 }

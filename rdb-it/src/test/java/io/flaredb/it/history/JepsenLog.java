@@ -11,12 +11,11 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Reads what Jepsen logged of a register: lines of {@code process :invoke|:ok|:fail|:info
- * :read|:write|:cas value}. The number of a line is its time.
+ * Parses Jepsen's log of a register test. Each line has the form {@code process
+ * :invoke|:ok|:fail|:info :read|:write|:cas value}, and its line number is its timestamp.
  *
- * <p>{@code :info} means that nobody knows whether it happened. A swap that failed met another
- * value; anything else that failed did not happen. Empty lines and those of the nemesis tell
- * nothing of the register.
+ * <p>{@code :info} means that the outcome is unknown. A failed compare-and-swap found a different
+ * value; any other failed operation had no effect. Empty lines and nemesis lines are ignored.
  */
 final class JepsenLog {
     private static final Pattern LINE =
@@ -34,10 +33,10 @@ final class JepsenLog {
     private JepsenLog() {}
 
     /**
-     * Reads a whole log.
+     * Parses a complete log.
      *
-     * @throws IllegalArgumentException if a line is not of such a log, or answers no call; it names
-     *     the line
+     * @throws IllegalArgumentException if a line is malformed or has no matching invocation; the
+     *     message names the line
      */
     static List<Operation<Input, Output>> parse(List<String> lines) {
         JepsenLog log = new JepsenLog();
@@ -52,14 +51,14 @@ final class JepsenLog {
                         "line %d, \"%s\": %s".formatted(i + 1, lines.get(i), e.getMessage()), e);
             }
         }
-        log.open.forEach(log::unknown); // the log ended first
+        log.open.forEach(log::unknown); // still in flight when the log ended
         return log.operations;
     }
 
     private void read(long number, String text) {
         Matcher line = LINE.matcher(text);
         if (!line.matches()) {
-            throw new IllegalArgumentException("no line of a register's log");
+            throw new IllegalArgumentException("not a register operation");
         }
         int process = Integer.parseInt(line.group(1));
         String event = line.group(2);
@@ -68,25 +67,25 @@ final class JepsenLog {
         if (event.equals("invoke")) {
             Call call = new Call(number, function, value, input(function, value));
             if (open.put(process, call) != null) {
-                throw new IllegalArgumentException(process + " is busy");
+                throw new IllegalArgumentException(process + " already has an operation in flight");
             }
             return;
         }
         Call call = open.remove(process);
         if (call == null) {
-            throw new IllegalArgumentException(process + " called nothing");
+            throw new IllegalArgumentException(process + " has no operation in flight");
         }
-        boolean isReason = value.startsWith(":"); // why it failed, instead of what was asked
+        boolean isReason = value.startsWith(":"); // a failure reason replaces the value
         if (!function.equals(call.function())
                 || !(isReason || function.equals("read") || value.equals(call.value()))) {
             throw new IllegalArgumentException(
-                    "the call, in line %d, was %s %s"
+                    "does not match the invocation in line %d: %s %s"
                             .formatted(call.line(), call.function(), call.value()));
         }
         switch (event) {
             case "ok" -> {
                 if (isReason) {
-                    throw new IllegalArgumentException("an answer without a value");
+                    throw new IllegalArgumentException("the response has no value");
                 }
                 returned(process, call, number, output(function, value));
             }
@@ -108,7 +107,7 @@ final class JepsenLog {
         }
         Matcher swap = SWAP.matcher(value);
         if (!swap.matches()) {
-            throw new IllegalArgumentException("no pair of numbers: " + value);
+            throw new IllegalArgumentException("expected a pair of numbers: " + value);
         }
         return new Input.Swap(Integer.parseInt(swap.group(1)), Integer.parseInt(swap.group(2)));
     }

@@ -15,7 +15,7 @@ class JepsenLogTest {
                     0, "etcd", 1, 2, new Input.Read(), new Output.Found(Optional.empty()));
 
     @Test
-    void readsLinesWithAndWithoutWhatALoggerPutsBeforeThem() {
+    void parsesLinesWithAndWithoutLoggerPrefix() {
         assertThat(parse("0\t:invoke\t:read\tnil", "0\t:ok\t:read\tnil"))
                 .containsExactly(READ_OF_NIL);
         assertThat(
@@ -51,7 +51,7 @@ class JepsenLogTest {
     }
 
     @Test
-    void takesASwapThatFailedForOneThatMetAnotherValue() {
+    void treatsFailedCasAsConflict() {
         assertThat(parse("0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"))
                 .containsExactly(
                         Operation.returned(
@@ -59,7 +59,7 @@ class JepsenLogTest {
     }
 
     @Test
-    void leavesOpenWhatTimedOutOrWasCutOffByTheEnd() {
+    void treatsTimedOutAndUnfinishedOperationsAsUnknown() {
         assertThat(parse("0 :invoke :write 3", "0 :info :write :timed-out"))
                 .containsExactly(Operation.unknown(0, "etcd", 1, new Input.Write(3)));
         assertThat(parse("0 :invoke :cas [1 2]"))
@@ -67,19 +67,19 @@ class JepsenLogTest {
     }
 
     @Test
-    void namesTheLineThatMakesNoSense() {
-        refuses("line 1", "hello");
-        refuses("line 1", "0 :invoke :cas 3");
-        refuses("line 1", "0 :invoke :write nil");
-        refuses("line 2", "0 :invoke :read nil", "0 :invoke :read nil");
-        refuses("line 2", "0 :invoke :read nil", "1 :ok :read nil");
-        refuses("line 2", "0 :invoke :read nil", "0 :ok :write 3");
-        refuses("line 2", "0 :invoke :write 3", "0 :ok :write 4");
-        refuses("line 2", "0 :invoke :cas [1 2]", "0 :fail :cas [1 3]");
-        refuses("line 2", "0 :invoke :write 3", "0 :ok :write :timed-out");
+    void reportsNumberOfMalformedLine() {
+        assertRejected("line 1", "hello");
+        assertRejected("line 1", "0 :invoke :cas 3");
+        assertRejected("line 1", "0 :invoke :write nil");
+        assertRejected("line 2", "0 :invoke :read nil", "0 :invoke :read nil");
+        assertRejected("line 2", "0 :invoke :read nil", "1 :ok :read nil");
+        assertRejected("line 2", "0 :invoke :read nil", "0 :ok :write 3");
+        assertRejected("line 2", "0 :invoke :write 3", "0 :ok :write 4");
+        assertRejected("line 2", "0 :invoke :cas [1 2]", "0 :fail :cas [1 3]");
+        assertRejected("line 2", "0 :invoke :write 3", "0 :ok :write :timed-out");
     }
 
-    private static void refuses(String message, String... lines) {
+    private static void assertRejected(String message, String... lines) {
         assertThatThrownBy(() -> parse(lines))
                 .as(String.join(", ", lines))
                 .isInstanceOf(IllegalArgumentException.class)

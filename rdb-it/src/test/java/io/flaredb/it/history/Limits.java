@@ -3,12 +3,12 @@ package io.flaredb.it.history;
 import java.time.Duration;
 
 /**
- * How much a check may take before it says "undecided".
+ * Resource limits of a linearizability check. A key that exceeds them is reported as undecided.
  *
- * @param timeout for all keys of a history; what one key leaves is for the others
- * @param memoryBytes for the states remembered while one key is checked, estimated
+ * @param timeout total for all keys of a history; time that one key does not use goes to the others
+ * @param memoryBytes estimated maximum size of the visited states of one key
  */
 public record Limits(Duration timeout, long memoryBytes) {
-    /** A minute, and 256 MiB: a test's JVM has about 1 GiB. */
+    /** One minute and 256 MiB, which fits a test JVM with a 1 GiB heap. */
     public static final Limits DEFAULT = new Limits(Duration.ofMinutes(1), 256L << 20);
 }

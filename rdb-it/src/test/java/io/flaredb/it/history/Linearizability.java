@@ -8,11 +8,11 @@ import java.util.List;
 import java.util.stream.Collectors;
 
 /**
- * Checks that a history is linearizable: that its operations could have taken effect one at a time,
- * each between its call and its return, with the answers that were given.
+ * Checks that a history is linearizable: its operations could have taken effect one at a time, each
+ * between its call and its return, and produced the recorded responses.
  *
- * <p>A history is linearizable if it is so key by key (Herlihy and Wing, "Linearizability", 1990,
- * theorem 1), so each key is searched alone.
+ * <p>Linearizability is compositional (Herlihy and Wing, "Linearizability", 1990, theorem 1), so
+ * each key is checked separately.
  */
 public final class Linearizability<S, I, O> {
     private final Model<S, I, O> model;
@@ -23,9 +23,9 @@ public final class Linearizability<S, I, O> {
         this.limits = limits;
     }
 
-    /** Checks all keys; blocks for as long as the limits allow. */
+    /** Checks every key. Blocks for up to the timeout. */
     public Report check(List<Operation<I, O>> history) {
-        // Short ones first: what they leave of their share of time is for the long ones.
+        // Short histories go first, so that long ones get the unused time.
         List<List<Operation<I, O>>> keys =
                 history.stream().collect(Collectors.groupingBy(Operation::key)).values().stream()
                         .sorted(Comparator.comparingInt(List::size))

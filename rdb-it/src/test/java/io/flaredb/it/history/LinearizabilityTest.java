@@ -17,13 +17,13 @@ class LinearizabilityTest {
     private static final Output DONE = new Output.Done();
 
     @Test
-    void findsAnEmptyHistoryLinearizable() {
+    void acceptsEmptyHistory() {
         assertThat(check(List.of(), Limits.DEFAULT))
                 .isEqualTo(new Report(0, 0, List.of(), List.of()));
     }
 
     @Test
-    void isUndecidedRatherThanFineWhenTimeEnds() {
+    void reportsUndecidedOnTimeout() {
         Report report = check(List.of(put("key", 1, 2, "a")), new Limits(Duration.ZERO, 1L << 20));
 
         assertThat(report.verdict()).isEqualTo(Verdict.UNDECIDED);
@@ -32,7 +32,7 @@ class LinearizabilityTest {
     }
 
     @Test
-    void isUndecidedRatherThanFineWhenMemoryEnds() {
+    void reportsUndecidedAtMemoryLimit() {
         List<Operation<Input, Output>> history =
                 IntStream.range(0, 100)
                         .mapToObj(i -> put("key", 2L * i, 2L * i + 1, "a" + i))
@@ -46,7 +46,7 @@ class LinearizabilityTest {
     }
 
     @Test
-    void namesTheKeyThatIsWrongAndNoOther() {
+    void reportsOnlyTheKeyWithTheViolation() {
         Report report =
                 check(
                         List.of(
@@ -63,13 +63,13 @@ class LinearizabilityTest {
     }
 
     @Test
-    void explainsAViolationByTheShortestPrefixThatIsWrong() {
+    void explainsViolationWithShortestInvalidPrefix() {
         List<Operation<Input, Output>> history = new ArrayList<>();
         history.add(put("key", 1, 2, "a"));
         history.add(put("key", 3, 4, "b"));
-        history.add(put("key", 5, 12, "c")); // open while the wrong answer is given
-        history.add(get("key", 7, 8, "a")); // wrong
-        history.add(get("key", 9, 10, "never written")); // wrong as well, but later
+        history.add(put("key", 5, 12, "c")); // concurrent with the stale read
+        history.add(get("key", 7, 8, "a")); // stale
+        history.add(get("key", 9, 10, "never written")); // a second, later violation
 
         Report.Violation violation = check(history, Limits.DEFAULT).violations().getFirst();
 
@@ -80,20 +80,21 @@ class LinearizabilityTest {
         assertThat(violation.toString()).contains("key key").contains("at 7");
     }
 
-    /** Each value was written by two writes of unknown outcome, of which either may be meant. */
+    /** Each value has two writes with an unknown outcome, and either can explain a read. */
     @Test
-    void decidesAWrongHistoryWithManyUnknownWrites() {
-        Plot<Input, Output> plot = new Plot<>();
+    void findsViolationAmongManyUnknownWrites() {
+        Plot<Input, Output> builder = new Plot<>();
         for (int i = 0; i < 60; i++) {
-            plot.unknown(new Input.Put("value" + i % 30));
+            builder.unknown(new Input.Put("value" + i % 30));
         }
         for (int i = 0; i < 30; i++) {
-            plot.then(new Input.Put("x"), DONE).then(new Input.Get(), found("value" + i));
+            builder.then(new Input.Put("x"), DONE).then(new Input.Get(), found("value" + i));
         }
-        assertThat(check(plot.history(), Limits.DEFAULT).verdict()).isEqualTo(Verdict.LINEARIZABLE);
+        assertThat(check(builder.history(), Limits.DEFAULT).verdict())
+                .isEqualTo(Verdict.LINEARIZABLE);
 
-        plot.then(new Input.Put("x"), DONE).then(new Input.Get(), found("value"));
-        assertThat(check(plot.history(), Limits.DEFAULT).verdict()).isEqualTo(Verdict.VIOLATION);
+        builder.then(new Input.Put("x"), DONE).then(new Input.Get(), found("value"));
+        assertThat(check(builder.history(), Limits.DEFAULT).verdict()).isEqualTo(Verdict.VIOLATION);
     }
 
     private static Report check(List<Operation<Input, Output>> history, Limits limits) {

@@ -4,58 +4,61 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * What one register may answer.
+ * The sequential specification of a register.
  *
- * <p>There is at most one next state, also where the register itself has a choice that no answer
- * has told yet: such a choice is part of the state until an answer settles it. That keeps the
- * search from branching over choices.
+ * <p>Each step has at most one successor state. If the register makes a choice that no response has
+ * revealed yet, the open choice is part of the state until a response resolves it. The search
+ * therefore never branches over such choices.
  *
- * @param <S> state: a value with equals and hashCode
- * @param <I> what a client asks, a value with equals and hashCode
- * @param <O> what a client is told, a value with equals and hashCode
+ * @param <S> state; must implement equals and hashCode
+ * @param <I> request; must implement equals and hashCode
+ * @param <O> response; must implement equals and hashCode
  */
 public interface Model<S, I, O> {
-    /** The state of a key that nobody has written. */
+    /** Returns the state of a key that was never written. */
     S initial();
 
-    /** The state after a register has answered so; empty: in this state it can't. */
+    /**
+     * Returns the state after an operation, or empty if its response is impossible in {@code
+     * state}.
+     */
     Optional<S> step(S state, I input, O output);
 
     /**
-     * The state after an operation of unknown outcome has taken effect; empty: it can't have one in
-     * this state. No effect at all needs no step, because such an operation may be left out.
+     * Returns the state after an operation with an unknown outcome takes effect, or empty if it
+     * cannot have an effect in {@code state}. The search covers the case of no effect by omitting
+     * the operation.
      */
     Optional<S> effect(S state, I input);
 
-    /** Whether an operation that was answered so had no effect, whatever the state. */
+    /** Returns whether an operation with this response leaves every state unchanged. */
     boolean onlyReads(I input, O output);
 
     /**
-     * Whether an operation is a write that is possible in any state, and after which the register
-     * was written again before anybody looked.
+     * Returns whether an operation is an unconditional write whose result no read observed.
      *
-     * <p>One of unknown outcome is left out of the search then, and any other is placed right
-     * before the next write.
+     * <p>The search omits such a write if its outcome is unknown, and otherwise linearizes it
+     * immediately before the next write.
      *
-     * @param outputs all answers that were given for the key
+     * @param outputs all responses recorded for the key
      */
     default boolean isOverwrittenUnseen(I input, Set<O> outputs) {
         return false;
     }
 
     /**
-     * Whether an operation of unknown outcome, if it had no effect yet, could still have one in
-     * this state or in any that may come after it. False lets the search forget whether it had one.
+     * Returns whether an operation with an unknown outcome could take effect in this state or a
+     * later one. If not, the search stops tracking whether the operation was linearized.
      */
     default boolean mayStillHaveEffect(S state, I input) {
         return true;
     }
 
     /**
-     * What operations of unknown outcome have in common if, for all that these answers tell, one
-     * could stand for the other.
+     * Returns a value that is equal for operations with an unknown outcome that are
+     * interchangeable, given the recorded responses.
      *
-     * @param outputs all answers that were given for the key
+     * @param outputs all responses recorded for the key
      */
     default Object likeness(I input, Set<O> outputs) {
         return input;

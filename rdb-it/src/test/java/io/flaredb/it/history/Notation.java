@@ -6,51 +6,51 @@ import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Optional;
 
-/** How the inputs and outputs of one kind of register are written, as words without spaces. */
+/** Text encoding of the requests and responses of one register type, as space-separated words. */
 interface Notation<I, O> {
     List<String> input(I input);
 
     List<String> output(O output);
 
     /**
-     * The input that {@link #input} wrote so.
+     * Parses the result of {@link #input}.
      *
-     * @throws IllegalArgumentException if these words are no input
+     * @throws IllegalArgumentException if the words are not a request
      */
     I readInput(List<String> words);
 
     /**
-     * The output that {@link #output} wrote so.
+     * Parses the result of {@link #output}.
      *
-     * @throws IllegalArgumentException if these words are no output
+     * @throws IllegalArgumentException if the words are not a response
      */
     O readOutput(List<String> words);
 
-    /** Writes a value as one word, which is never empty. */
+    /** Encodes a value as one non-empty word. */
     static String word(String value) {
         return "=" + URLEncoder.encode(value, StandardCharsets.UTF_8);
     }
 
-    /** Writes a value that may be missing. */
+    /** Encodes an optional value as one word. */
     static String word(Optional<String> value) {
         return value.map(Notation::word).orElse("-");
     }
 
-    /** Reads what {@link #word(String)} wrote. */
+    /** Decodes the result of {@link #word(String)}. */
     static String value(String word) {
         if (!word.startsWith("=")) {
-            throw new IllegalArgumentException("no value: " + word);
+            throw new IllegalArgumentException("not an encoded value: " + word);
         }
         return URLDecoder.decode(word.substring(1), StandardCharsets.UTF_8);
     }
 
-    /** Reads what {@link #word(Optional)} wrote. */
+    /** Decodes the result of {@link #word(Optional)}. */
     static Optional<String> perhapsValue(String word) {
         return word.equals("-") ? Optional.empty() : Optional.of(value(word));
     }
 
-    /** What neither an input nor an output looks like. */
+    /** Returns the exception for words that are neither a request nor a response. */
     static IllegalArgumentException unreadable(List<String> words) {
-        return new IllegalArgumentException("not understood: " + String.join(" ", words));
+        return new IllegalArgumentException("cannot parse: " + String.join(" ", words));
     }
 }

@@ -3,17 +3,18 @@ package io.flaredb.it.history;
 import java.util.Optional;
 
 /**
- * One operation of one client on one key, and the time in which it may have taken effect.
+ * One client operation on one key, with the interval in which it may have taken effect.
  *
- * @param client who called; only for the reader of a report
- * @param calledAt a time of the history's clock, at which no other event of the history happened
- * @param returnedAt as {@code calledAt}, and above it; {@link #NEVER} if the outcome is unknown
- * @param output what the client was told; empty: nothing, so the operation may take effect at any
- *     time after its call, or never
+ * @param client number of the calling client; used only in reports
+ * @param calledAt call time; unique among all events of the history
+ * @param returnedAt return time, also unique and later than {@code calledAt}; {@link #NEVER} if the
+ *     outcome is unknown
+ * @param output the response; if empty, the operation may take effect at any time after its call,
+ *     or never
  */
 public record Operation<I, O>(
         int client, String key, long calledAt, long returnedAt, I input, Optional<O> output) {
-    /** The return of an operation that stays open for ever. */
+    /** The return time of an operation with an unknown outcome. */
     public static final long NEVER = Long.MAX_VALUE;
 
     public Operation {
@@ -27,18 +28,18 @@ public record Operation<I, O>(
         }
     }
 
-    /** An operation whose client was told how it ended. */
+    /** Creates a completed operation. */
     public static <I, O> Operation<I, O> returned(
             int client, String key, long calledAt, long returnedAt, I input, O output) {
         return new Operation<>(client, key, calledAt, returnedAt, input, Optional.of(output));
     }
 
-    /** An operation whose client never learned how it ended. */
+    /** Creates an operation with an unknown outcome. */
     public static <I, O> Operation<I, O> unknown(int client, String key, long calledAt, I input) {
         return new Operation<>(client, key, calledAt, NEVER, input, Optional.empty());
     }
 
-    /** Whether nobody was told how this ended. */
+    /** Returns whether the client never received a response. */
     public boolean isUnknown() {
         return output.isEmpty();
     }

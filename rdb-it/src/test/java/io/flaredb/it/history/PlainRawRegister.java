@@ -5,7 +5,7 @@ import io.flaredb.it.history.RawRegister.Output;
 import java.util.List;
 import java.util.Optional;
 
-/** A raw key. */
+/** Reference implementation of a raw key. */
 record PlainRawRegister() implements Register<Optional<String>, Input, Output> {
     @Override
     public Optional<String> initial() {

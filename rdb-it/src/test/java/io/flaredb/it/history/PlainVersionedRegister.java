@@ -8,15 +8,17 @@ import java.util.Optional;
 import java.util.stream.LongStream;
 
 /**
- * A versioned key that is always at one version.
+ * Reference implementation of a CAS key. Unlike the model, it always has a concrete version.
  *
- * @param highestVersion a create may take any version up to this one that is free
+ * @param highestVersion a create may choose any unused version up to this one
  */
 record PlainVersionedRegister(long highestVersion)
         implements Register<PlainVersionedRegister.Key, Input, Output> {
 
     /**
-     * @param version 0: absent
+     * The state of the key.
+     *
+     * @param version 0 if the key is absent
      */
     record Key(long version, String value, long highest) {}
 
@@ -27,12 +29,14 @@ record PlainVersionedRegister(long highestVersion)
 
     @Override
     public List<Way<Key, Output>> ways(Key key, Input input) {
-        List<Way<Key, Output>> ways = new ArrayList<>(alone(key, input));
-        ways.add(new Way<>(key, new Output.At(key.version()))); // in a batch that was in conflict
+        List<Way<Key, Output>> ways = new ArrayList<>(unbatched(key, input));
+        if (!(input instanceof Input.Overwrite || input instanceof Input.RangeDelete)) {
+            ways.add(new Way<>(key, new Output.At(key.version()))); // part of a conflicting batch
+        }
         return ways;
     }
 
-    private List<Way<Key, Output>> alone(Key key, Input input) {
+    private List<Way<Key, Output>> unbatched(Key key, Input input) {
         return switch (input) {
             case Input.Get get ->
                     only(
@@ -48,6 +52,11 @@ record PlainVersionedRegister(long highestVersion)
                     only(new Key(0, "", key.highest()), new Output.Swapped(0));
             case Input.Put put -> only(key, conflict(key));
             case Input.Delete delete -> only(key, conflict(key));
+            case Input.Overwrite(String value) ->
+                    key.version() == 0
+                            ? creates(key, value)
+                            : List.of(swapped(key.version() + 1, value));
+            case Input.RangeDelete _ -> only(new Key(0, "", key.highest()), new Output.Swapped(0));
         };
     }
 

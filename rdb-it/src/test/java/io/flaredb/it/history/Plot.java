@@ -3,9 +3,9 @@ package io.flaredb.it.history;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Writes a history of one key by hand; its clock goes on by one with each event. */
+/** Builds a single-key history for a test. The clock advances by one with each event. */
 final class Plot<I, O> {
-    /** An operation whose answer comes later in the plot, or never. */
+    /** An operation in flight. Its outcome stays unknown unless {@link #returns} is called. */
     final class Open {
         private final long calledAt = ++time;
         private final I input;
@@ -25,12 +25,12 @@ final class Plot<I, O> {
     private final List<Operation<I, O>> operations = new ArrayList<>();
     private long time;
 
-    /** An operation that ends before the next event. */
+    /** Adds an operation that completes before the next event. */
     Plot<I, O> then(I input, O output) {
         return call(input).returns(output);
     }
 
-    /** An operation whose outcome nobody ever learns. */
+    /** Adds an operation with an unknown outcome. */
     Plot<I, O> unknown(I input) {
         call(input);
         return this;

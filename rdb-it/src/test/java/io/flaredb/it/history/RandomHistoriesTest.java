@@ -14,26 +14,26 @@ import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 
 /**
- * Random histories of registers that are right, and the same with one wrong answer. To replay a
- * failure, run it with {@code -Dflaredb.it.seed=} and the printed seed.
+ * Runs the checker on random valid histories, and on the same histories with one response changed.
+ * Replay a failure with {@code -Dflaredb.it.seed=} and the printed seed.
  */
 class RandomHistoriesTest {
     private static final int TINY_HISTORIES = 1_500;
     private static final int LONG_HISTORIES = 40;
-    private static final long HIGHEST_VERSION = 6; // small, so that wrong versions are often near
+    private static final long HIGHEST_VERSION = 6; // small, so that changed versions collide
 
     private final long seed = Long.getLong("flaredb.it.seed", System.nanoTime());
     private final Random random = new Random(seed);
 
     /**
-     * A kind of register with all that the tests need of it.
+     * A register type with its model, reference implementation and generators.
      *
-     * @param judge the register that tells right from wrong, by brute force
+     * @param reference the reference implementation that the brute-force checker uses
      */
     private record Kind<M, S, I, O>(
             Model<M, I, O> model,
             Register<S, I, O> register,
-            Register<?, I, O> judge,
+            Register<?, I, O> reference,
             Function<S, I> inputs,
             BiFunction<Random, O, O> change) {
         List<Operation<I, O>> record(Random random, int unknownPercent, int clients, int length) {
@@ -50,7 +50,7 @@ class RandomHistoriesTest {
         return new Kind<>(
                 new VersionedRegister(),
                 new PlainVersionedRegister(HIGHEST_VERSION),
-                new PlainVersionedRegister(2 * HIGHEST_VERSION), // swaps get beyond the highest
+                new PlainVersionedRegister(2 * HIGHEST_VERSION), // updates can exceed the limit
                 this::versionedInput,
                 RandomHistoriesTest::changeVersioned);
     }
@@ -78,18 +78,18 @@ class RandomHistoriesTest {
         System.out.println("seed " + seed);
         Map<Verdict, Integer> counts = new EnumMap<>(Verdict.class);
         for (int i = 0; i < TINY_HISTORIES; i++) {
-            List<Operation<I, O>> right =
+            List<Operation<I, O>> valid =
                     kind.record(random, 10 + i % 30, 3, 3 + random.nextInt(4));
-            assertThat(kind.verdict(right))
-                    .as("seed %d, history %d: %s", seed, i, right)
+            assertThat(kind.verdict(valid))
+                    .as("seed %d, history %d: %s", seed, i, valid)
                     .isEqualTo(Verdict.LINEARIZABLE);
 
-            List<Operation<I, O>> changed = withOneAnswerChanged(right, kind.change());
+            List<Operation<I, O>> changed = withOneResponseChanged(valid, kind.change());
             Verdict verdict = kind.verdict(changed);
             assertThat(verdict)
                     .as("seed %d, changed history %d: %s", seed, i, changed)
                     .isEqualTo(
-                            BruteForce.isLinearizable(kind.judge(), changed)
+                            BruteForce.isLinearizable(kind.reference(), changed)
                                     ? Verdict.LINEARIZABLE
                                     : Verdict.VIOLATION);
             counts.merge(verdict, 1, Integer::sum);
@@ -99,7 +99,7 @@ class RandomHistoriesTest {
                 .containsOnlyKeys(Verdict.LINEARIZABLE, Verdict.VIOLATION);
     }
 
-    private <I, O> List<Operation<I, O>> withOneAnswerChanged(
+    private <I, O> List<Operation<I, O>> withOneResponseChanged(
             List<Operation<I, O>> history, BiFunction<Random, O, O> change) {
         int from = random.nextInt(history.size());
         List<Operation<I, O>> changed = new ArrayList<>(history);
@@ -124,25 +124,25 @@ class RandomHistoriesTest {
     }
 
     @Test
-    void findsNothingWrongWithLongVersionedHistories() {
-        findsNothingWrongWithLongHistories(versioned());
+    void acceptsLongValidCasHistories() {
+        acceptsLongValidHistories(versioned());
     }
 
     @Test
-    void findsNothingWrongWithLongRawHistories() {
-        findsNothingWrongWithLongHistories(raw());
+    void acceptsLongValidRawHistories() {
+        acceptsLongValidHistories(raw());
     }
 
-    private void findsNothingWrongWithLongHistories(Kind<?, ?, ?, ?> kind) {
+    private void acceptsLongValidHistories(Kind<?, ?, ?, ?> kind) {
         System.out.println("seed " + seed);
         for (int i = 0; i < LONG_HISTORIES; i++) {
             assertLinearizable(kind, i % 2 == 0 ? 2 : 10, 8, 400);
         }
     }
 
-    /** Where much is unknown the search goes wrong ways first, and must come back from them. */
+    /** With many unknown outcomes the search must backtrack often. */
     @Test
-    void findsNothingWrongWithHistoriesOfMuchUnknown() {
+    void acceptsValidHistoriesWithManyUnknownOutcomes() {
         System.out.println("seed " + seed);
         for (int i = 0; i < TINY_HISTORIES; i++) {
             Kind<?, ?, ?, ?> kind = i % 2 == 0 ? versioned() : raw();
@@ -160,9 +160,11 @@ class RandomHistoriesTest {
 
     private VersionedRegister.Input versionedInput(PlainVersionedRegister.Key key) {
         long expected = random.nextInt(4) > 0 ? key.version() : random.nextLong(HIGHEST_VERSION);
-        return switch (random.nextInt(8)) {
+        return switch (random.nextInt(10)) {
             case 0, 1 -> new VersionedRegister.Input.Get();
             case 2, 3 -> new VersionedRegister.Input.Delete(expected);
+            case 4 -> new VersionedRegister.Input.Overwrite(value(random));
+            case 5 -> new VersionedRegister.Input.RangeDelete();
             default -> new VersionedRegister.Input.Put(expected, value(random));
         };
     }
@@ -175,7 +177,7 @@ class RandomHistoriesTest {
         };
     }
 
-    /** Few values, so that reads can often be explained in several ways. */
+    /** Uses few distinct values, so that several writes can often explain a read. */
     private static String value(Random random) {
         return String.valueOf((char) ('a' + random.nextInt(3)));
     }

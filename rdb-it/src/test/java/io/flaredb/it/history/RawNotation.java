@@ -5,7 +5,8 @@ import io.flaredb.it.history.RawRegister.Output;
 import java.util.List;
 
 /**
- * Words for raw keys: {@code put =a}, {@code get}, {@code delete}; {@code found =a}, {@code done}.
+ * Text encoding for raw keys. Requests are {@code put =a}, {@code get} and {@code delete};
+ * responses are {@code found =a} and {@code done}.
  */
 final class RawNotation implements Notation<Input, Output> {
     @Override

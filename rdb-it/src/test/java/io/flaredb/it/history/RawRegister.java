@@ -3,11 +3,14 @@ package io.flaredb.it.history;
 import java.util.Optional;
 import java.util.Set;
 
-/** A key of the raw key space: the last writer wins. Its state is its value, empty if absent. */
+/**
+ * Model of a raw key, where the last write wins. The state is the value, or empty if the key is
+ * absent.
+ */
 public final class RawRegister
         implements Model<Optional<String>, RawRegister.Input, RawRegister.Output> {
 
-    /** What may be asked of a key. */
+    /** A request. */
     public sealed interface Input {
         record Get() implements Input {}
 
@@ -16,16 +19,16 @@ public final class RawRegister
         record Delete() implements Input {}
     }
 
-    /** What may be answered. */
+    /** A response. */
     public sealed interface Output {
         /**
-         * The answer to a get.
+         * The response to a get.
          *
-         * @param value empty: there is no such key
+         * @param value empty if the key is absent
          */
         record Found(Optional<String> value) implements Output {}
 
-        /** The answer to a put or delete. */
+        /** The response to a put or delete. */
         record Done() implements Output {}
     }
 

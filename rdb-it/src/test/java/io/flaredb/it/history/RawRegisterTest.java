@@ -8,27 +8,27 @@ import io.flaredb.it.history.Report.Verdict;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
-/** Planted violations, each of which must be caught, and their harmless twins. */
+/** Hand-written violations that the checker must detect, and similar histories that are valid. */
 class RawRegisterTest {
     private static final Input GET = new Input.Get();
     private static final Input DELETE = new Input.Delete();
     private static final Output DONE = new Output.Done();
     private static final Output ABSENT = new Output.Found(Optional.empty());
 
-    private final Plot<Input, Output> plot = new Plot<>();
+    private final Plot<Input, Output> history = new Plot<>();
 
     @Test
     void catchesAStaleRead() {
-        plot.then(put("a"), DONE).then(put("b"), DONE).then(GET, found("a"));
+        history.then(put("a"), DONE).then(put("b"), DONE).then(GET, found("a"));
 
         assertViolation();
     }
 
     @Test
-    void allowsAReadDuringAPutToSeeWhatWasBefore() {
-        plot.then(put("a"), DONE);
-        Plot<Input, Output>.Open put = plot.call(put("b"));
-        plot.then(GET, found("a")).then(GET, found("b"));
+    void allowsReadConcurrentWithPutToReturnOldValue() {
+        history.then(put("a"), DONE);
+        Plot<Input, Output>.Open put = history.call(put("b"));
+        history.then(GET, found("a")).then(GET, found("b"));
         put.returns(DONE);
 
         assertLinearizable();
@@ -36,80 +36,83 @@ class RawRegisterTest {
 
     @Test
     void catchesALostPut() {
-        plot.then(put("a"), DONE).then(GET, ABSENT);
+        history.then(put("a"), DONE).then(GET, ABSENT);
         assertViolation();
     }
 
     @Test
     void catchesALostDelete() {
-        plot.then(put("a"), DONE).then(DELETE, DONE).then(GET, found("a"));
+        history.then(put("a"), DONE).then(DELETE, DONE).then(GET, found("a"));
         assertViolation();
     }
 
     @Test
-    void allowsEitherOrderOfTwoPutsAtOnceButNotBoth() {
-        Plot<Input, Output>.Open one = plot.call(put("a"));
-        Plot<Input, Output>.Open other = plot.call(put("b"));
+    void allowsEitherOrderOfConcurrentPutsButNotBoth() {
+        Plot<Input, Output>.Open one = history.call(put("a"));
+        Plot<Input, Output>.Open other = history.call(put("b"));
         one.returns(DONE);
         other.returns(DONE);
-        plot.then(GET, found("a"));
+        history.then(GET, found("a"));
         assertLinearizable();
 
-        plot.then(GET, found("b"));
+        history.then(GET, found("b"));
         assertViolation();
     }
 
     @Test
-    void catchesAReadOfAValueThatNobodyWrote() {
-        plot.then(put("a"), DONE).unknown(put("b")).then(GET, found("c"));
+    void catchesReadOfValueThatWasNeverWritten() {
+        history.then(put("a"), DONE).unknown(put("b")).then(GET, found("c"));
 
         assertViolation();
     }
 
     @Test
     void allowsAnUnknownPutToBeSeenLate() {
-        plot.unknown(put("a")).then(put("b"), DONE).then(GET, found("b")).then(GET, found("a"));
+        history.unknown(put("a")).then(put("b"), DONE).then(GET, found("b")).then(GET, found("a"));
 
         assertLinearizable();
     }
 
     @Test
     void allowsAnUnknownPutNeverToBeSeen() {
-        plot.unknown(put("a")).unknown(DELETE).then(put("b"), DONE).then(GET, found("b"));
+        history.unknown(put("a")).unknown(DELETE).then(put("b"), DONE).then(GET, found("b"));
 
         assertLinearizable();
     }
 
     @Test
-    void catchesAnUnknownPutThatIsSeenAndThenIsNot() {
-        plot.then(put("b"), DONE).unknown(put("a")).then(GET, found("a")).then(GET, found("b"));
+    void catchesUnknownPutThatIsRolledBack() {
+        history.then(put("b"), DONE).unknown(put("a")).then(GET, found("a")).then(GET, found("b"));
 
         assertViolation();
     }
 
-    /** The search first spends the unknown put on the first read, and must come back from that. */
+    /** The search first uses the unknown put for the first read and has to backtrack. */
     @Test
-    void allowsAnUnknownPutToBeKeptForALaterRead() {
-        plot.unknown(put("a"));
-        Plot<Input, Output>.Open one = plot.call(put("a"));
-        Plot<Input, Output>.Open other = plot.call(put("b"));
+    void allowsUnknownPutToExplainLaterRead() {
+        history.unknown(put("a"));
+        Plot<Input, Output>.Open one = history.call(put("a"));
+        Plot<Input, Output>.Open other = history.call(put("b"));
         one.returns(DONE);
         other.returns(DONE);
-        plot.then(GET, found("a")).then(put("b"), DONE).then(GET, found("b")).then(GET, found("a"));
+        history.then(GET, found("a"))
+                .then(put("b"), DONE)
+                .then(GET, found("b"))
+                .then(GET, found("a"));
 
         assertLinearizable();
     }
 
     @Test
-    void catchesAnUnknownPutThatComesTwice() {
-        plot.unknown(put("a")).then(GET, found("a")).then(put("b"), DONE).then(GET, found("a"));
+    void catchesUnknownPutThatIsAppliedTwice() {
+        history.unknown(put("a")).then(GET, found("a")).then(put("b"), DONE).then(GET, found("a"));
 
         assertViolation();
     }
 
     @Test
     void catchesAnUnknownPutThatIsSeenBeforeItsCall() {
-        plot.then(GET, found("a")).unknown(put("a"));
+        history.then(GET, found("a")).unknown(put("a"));
 
         assertViolation();
     }
@@ -123,7 +126,7 @@ class RawRegisterTest {
     }
 
     private Report check() {
-        return new Linearizability<>(new RawRegister(), Limits.DEFAULT).check(plot.history());
+        return new Linearizability<>(new RawRegister(), Limits.DEFAULT).check(history.history());
     }
 
     private static Input put(String value) {

@@ -13,23 +13,23 @@ import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 /**
- * Histories of etcd under Jepsen whose verdicts are known: those of the Porcupine checker. They are
- * not FlareDB's to hand on, so the test is skipped where they do not lie beside the checkout.
+ * Checks Jepsen histories of etcd against the verdicts of the Porcupine checker. The histories are
+ * not part of this repository, so the test is skipped unless they are beside the checkout.
  */
 class RecordedHistoriesTest {
     @Test
-    void comesToTheKnownVerdictOnEachRecordedHistory() throws IOException {
-        Path folder = Installation.root().resolveSibling("shared/histories");
-        assumeTrue(Files.isDirectory(folder), "there is no " + folder);
+    void agreesWithKnownVerdicts() throws IOException {
+        Path directory = Installation.root().resolveSibling("shared/histories");
+        assumeTrue(Files.isDirectory(directory), "no recorded histories in " + directory);
         Map<String, Verdict> expected = new LinkedHashMap<>();
         Map<String, Verdict> found = new LinkedHashMap<>();
         for (String line :
-                Files.readAllLines(folder.resolve("verdicts.csv")).stream().skip(1).toList()) {
+                Files.readAllLines(directory.resolve("verdicts.csv")).stream().skip(1).toList()) {
             String[] fields = line.split(",", 2);
             expected.put(
                     fields[0],
                     Boolean.parseBoolean(fields[1]) ? Verdict.LINEARIZABLE : Verdict.VIOLATION);
-            found.put(fields[0], check(folder.resolve(fields[0])).verdict());
+            found.put(fields[0], check(directory.resolve(fields[0])).verdict());
         }
 
         assertThat(expected).isNotEmpty().containsValues(Verdict.LINEARIZABLE, Verdict.VIOLATION);

@@ -9,38 +9,42 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Records the operations of many client threads. Thread-safe.
+ * Records the operations of concurrent client threads. Thread-safe.
  *
- * <p>Times are nanoseconds since the recorder was made, each given out once, so that they order all
- * events. A client notes a call before it sends anything and a return after it has the answer: the
- * recorded span then holds the real one, and no wrong order is ever claimed.
+ * <p>Timestamps are unique nanoseconds since the recorder was created, so they order all events. A
+ * client records a call before it sends the request, and a return after it receives the response.
+ * The recorded interval therefore contains the real one, and the history never claims a false
+ * order.
  */
 public final class Recorder<I, O> {
     private final long startNanos = System.nanoTime();
     private final AtomicLong lastTime = new AtomicLong();
-    private final AtomicInteger room;
+    private final AtomicInteger remainingCapacity;
     private final Queue<Call<I, O>> calls = new ConcurrentLinkedQueue<>();
 
     /**
-     * @param capacity most calls to record, about 200 bytes each with short keys and values
+     * Creates an empty recorder.
+     *
+     * @param capacity maximum number of calls; each takes about 200 bytes with short keys and
+     *     values
      */
     public Recorder(int capacity) {
-        room = new AtomicInteger(capacity);
+        remainingCapacity = new AtomicInteger(capacity);
     }
 
-    /** Whether another call finds no room: the load should end. */
+    /** Returns whether the capacity is used up, in which case the workload should stop. */
     public boolean isFull() {
-        return room.get() <= 0;
+        return remainingCapacity.get() <= 0;
     }
 
     /**
-     * Notes that a client is about to send an operation. Unless the call is ended, its outcome is
-     * unknown.
+     * Records that a client is about to send a request. The outcome is unknown until the call is
+     * completed.
      *
      * @throws IllegalStateException if the recorder is full
      */
     public Call<I, O> call(int client, String key, I input) {
-        if (room.getAndDecrement() <= 0) {
+        if (remainingCapacity.getAndDecrement() <= 0) {
             throw new IllegalStateException("the history is full");
         }
         Call<I, O> call = new Call<>(this, client, key, input);
@@ -48,7 +52,7 @@ public final class Recorder<I, O> {
         return call;
     }
 
-    /** All operations so far that may have had an effect, or whose answer tells something. */
+    /** Returns all operations so far, except those that had no effect and returned nothing. */
     public List<Operation<I, O>> history() {
         return calls.stream().map(Call::operation).flatMap(Optional::stream).toList();
     }
@@ -58,7 +62,7 @@ public final class Recorder<I, O> {
         return lastTime.updateAndGet(last -> Math.max(last + 1, now));
     }
 
-    /** An operation under way. Owned by the client's thread, which ends it once or never. */
+    /** An operation in flight. The client thread that started it completes it at most once. */
     public static final class Call<I, O> {
         private final Recorder<I, O> recorder;
         private final int client;
@@ -76,15 +80,14 @@ public final class Recorder<I, O> {
             this.calledAt = recorder.tick();
         }
 
-        /** The client has its answer. */
+        /** Records the response. */
         public void returned(O output) {
             checkOpen();
             returned = Operation.returned(client, key, calledAt, recorder.tick(), input, output);
         }
 
         /**
-         * The operation surely had no effect and told nothing: it was refused, or it was a read
-         * without an answer.
+         * Drops the operation from the history, because it was rejected or was a read that failed.
          */
         public void hadNoEffect() {
             checkOpen();
@@ -93,7 +96,7 @@ public final class Recorder<I, O> {
 
         private void checkOpen() {
             if (returned != null || dropped) {
-                throw new IllegalStateException("ended already: " + input + " by " + client);
+                throw new IllegalStateException("already completed: " + input + " by " + client);
             }
         }
 

@@ -43,7 +43,7 @@ class RecorderTest {
     }
 
     @Test
-    void keepsACallThatNeverEndedOpen() {
+    void recordsUncompletedCallAsUnknown() {
         Recorder<Input, Output> recorder = new Recorder<>(10);
         recorder.call(1, "a", new Input.Put("x"));
 
@@ -62,7 +62,7 @@ class RecorderTest {
     }
 
     @Test
-    void refusesToEndACallTwice() {
+    void rejectsSecondCompletion() {
         Recorder.Call<Input, Output> call =
                 new Recorder<Input, Output>(10).call(1, "a", new Input.Put("x"));
         call.returned(DONE);
@@ -72,7 +72,7 @@ class RecorderTest {
     }
 
     @Test
-    void refusesCallsOnceItIsFull() {
+    void rejectsCallsWhenFull() {
         Recorder<Input, Output> recorder = new Recorder<>(1);
         assertThat(recorder.isFull()).isFalse();
         recorder.call(1, "a", new Input.Get());

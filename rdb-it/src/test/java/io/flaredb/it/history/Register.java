@@ -3,15 +3,15 @@ package io.flaredb.it.history;
 import java.util.List;
 
 /**
- * A concrete register, written apart from the models so that each checks the other: the random
- * histories are recorded of it, and the brute-force checker plays with it.
+ * A reference implementation of a register, written independently of the {@link Model} so that each
+ * validates the other. It generates the random histories and drives the brute-force checker.
  */
 interface Register<S, I, O> {
-    /** A way in which an operation may go. */
+    /** One possible result of an operation. */
     record Way<S, O>(S after, O output) {}
 
     S initial();
 
-    /** All ways in which an operation may go, at least one. */
+    /** Returns every possible result of an operation; never empty. */
     List<Way<S, O>> ways(S state, I input);
 }

@@ -4,14 +4,14 @@ import java.util.List;
 import java.util.stream.Collectors;
 
 /**
- * What came of checking a history.
+ * The result of a linearizability check.
  *
- * @param violations one for each key that no register could have answered for
- * @param undecided one for each key that took more than the limits allow
+ * @param violations one entry for each key whose history is not linearizable
+ * @param undecided one entry for each key whose search exceeded the limits
  */
 public record Report(
         int keys, int operations, List<Violation> violations, List<Undecided> undecided) {
-    /** Is the history linearizable? */
+    /** The overall result. */
     public enum Verdict {
         LINEARIZABLE,
         VIOLATION,
@@ -19,15 +19,15 @@ public record Report(
     }
 
     /**
-     * A key whose answers fit no order.
+     * A key whose history is not linearizable.
      *
-     * <p>The history up to the return of {@code unplaced} is the shortest that can't be explained.
+     * <p>The shortest invalid prefix of the history ends with the return of {@code unplaced}.
      *
-     * @param placed how many operations the longest explanation has
-     * @param lastPlaced the end of that explanation, in its order
-     * @param states in which the register could have been when {@code unplaced} returned
-     * @param unplaced the operation that could not have been answered so in any of them
-     * @param open other operations under way or of unknown outcome at that time, not placed either
+     * @param placed length of the longest valid linearization
+     * @param lastPlaced the last operations of that linearization, in order
+     * @param states possible register states when {@code unplaced} returned
+     * @param unplaced the operation whose response is impossible in all of those states
+     * @param open other operations that were in flight or had an unknown outcome at that time
      */
     public record Violation(
             String key,
@@ -38,16 +38,17 @@ public record Report(
             List<String> open) {
         @Override
         public String toString() {
-            return "key %s: no order explains the answers\n".formatted(key)
-                    + "  explained are %d operations, at last\n".formatted(placed)
+            return "key %s: history is not linearizable\n".formatted(key)
+                    + "  the longest valid order has %d operations and ends with\n"
+                            .formatted(placed)
                     + lines(lastPlaced)
-                    + "  after which the key could be in one of these states\n"
+                    + "  the key is then in one of these states\n"
                     + lines(states)
-                    + "  in none of which this could be answered\n"
+                    + "  this response is impossible in all of them\n"
                     + lines(List.of(unplaced))
                     + (open.isEmpty()
                             ? ""
-                            : "  nor do these help, open at the time\n" + lines(open));
+                            : "  concurrent operations that do not explain it\n" + lines(open));
         }
 
         private static String lines(List<String> each) {
@@ -55,18 +56,16 @@ public record Report(
         }
     }
 
-    /** A key that was given up on. */
+    /** A key whose search exceeded a limit. */
     public record Undecided(String key, Reason reason) {
-        /** The limit that ended the search. */
+        /** The limit that was exceeded. */
         public enum Reason {
             TIMEOUT,
             MEMORY
         }
     }
 
-    /**
-     * A violation outweighs keys that are undecided; without one they keep this from being fine.
-     */
+    /** Returns the overall result. A violation takes precedence over undecided keys. */
     public Verdict verdict() {
         if (!violations.isEmpty()) {
             return Verdict.VIOLATION;
@@ -74,7 +73,7 @@ public record Report(
         return undecided.isEmpty() ? Verdict.LINEARIZABLE : Verdict.UNDECIDED;
     }
 
-    /** A line with the verdict, then what is wrong. */
+    /** Returns a summary line followed by the violations and undecided keys. */
     @Override
     public String toString() {
         String summary =

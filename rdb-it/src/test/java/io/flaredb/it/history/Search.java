@@ -16,17 +16,20 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Searches for an order of one key's operations that a model allows, depth first, never twice from
- * the same point (Wing and Gong, 1993; the memory of points is Lowe's, 2017).
+ * Depth-first search for a linearization of one key's operations (Wing and Gong, 1993), with
+ * memoization of visited configurations (Lowe, 2017). To <em>place</em> an operation is to append
+ * it to the linearization.
  *
- * <p>At each point the candidates are the operations that were called before the first return of
- * any not yet placed. They are tried in the order of their returns, so that each is placed only
- * when it must be, and those of unknown outcome last: they need not be placed at all.
+ * <p>At each step, the candidates are the operations that were called before the earliest return of
+ * any unplaced operation. They are tried in return order, so that each is placed as late as
+ * possible. Operations with an unknown outcome are tried last, because they need not be placed at
+ * all.
  *
- * <p>Invariant: {@code placed} and {@code unknownPlaced} are the operations on the path of steps.
+ * <p>Invariant: {@code placed} and {@code unknownPlaced} contain exactly the operations on the
+ * current path.
  */
 final class Search<S, I, O> {
-    /** How a search ended. */
+    /** The result of a search. */
     enum Result {
         FOUND,
         NOT_FOUND,
@@ -34,16 +37,16 @@ final class Search<S, I, O> {
         MEMORY
     }
 
-    private static final int STEPS_PER_LOOK_AT_THE_CLOCK = 1_024;
+    private static final int STEPS_PER_TIMEOUT_CHECK = 1_024;
 
-    /** A point on the path, and how far its candidates have been tried. */
+    /** A node on the search path, with a cursor over its candidates. */
     private static final class Step<S, I, O> {
-        final @Nullable Step<S, I, O> previous; // null: the start
+        final @Nullable Step<S, I, O> previous; // null at the root
         final S state;
-        final @Nullable Operation<I, O> placed; // what led here; null: the start
-        final int index; // of placed, among the known or the unknown ones
-        final int prefix; // the first known operation not placed
-        final int[] candidates; // known ones, by return
+        final @Nullable Operation<I, O> placed; // last placed; null at the root
+        final int index; // position of placed in known or unknown
+        final int prefix; // index of the first unplaced completed operation
+        final int[] candidates; // completed operations, in return order
         int tried;
         int unknownsTried;
 
@@ -64,10 +67,10 @@ final class Search<S, I, O> {
     }
 
     private final Model<S, I, O> model;
-    private final List<Operation<I, O>> known; // by call, as the next
+    private final List<Operation<I, O>> known; // both lists are in call order
     private final List<Operation<I, O>> unknown;
-    private final BitSet unseen = new BitSet(); // known ones that are overwritten unseen
-    private final int[] twins; // for each unknown one, the last before it that is alike, or -1
+    private final BitSet unobserved = new BitSet(); // completed writes that no read observed
+    private final int[] equivalents; // per unknown operation: the previous equivalent one, or -1
     private final long startNanos = System.nanoTime();
     private final long timeoutNanos;
     private final long memoryBytes;
@@ -98,13 +101,13 @@ final class Search<S, I, O> {
                         .filter(Operation::isUnknown)
                         .filter(each -> !model.isOverwrittenUnseen(each.input(), outputs))
                         .toList();
-        this.twins = twins(outputs);
+        this.equivalents = equivalents(outputs);
         for (int i = 0; i < known.size(); i++) {
-            unseen.set(i, model.isOverwrittenUnseen(known.get(i).input(), outputs));
+            unobserved.set(i, model.isOverwrittenUnseen(known.get(i).input(), outputs));
         }
     }
 
-    private int[] twins(Set<O> outputs) {
+    private int[] equivalents(Set<O> outputs) {
         Map<Object, Integer> last = new HashMap<>();
         int[] found = new int[unknown.size()];
         for (int i = 0; i < found.length; i++) {
@@ -118,7 +121,7 @@ final class Search<S, I, O> {
         Step<S, I, O> here = new Step<>(null, model.initial(), null, -1, 0, candidates(0));
         visited.add(placed, 0, unknownPlaced, here.state);
         for (long steps = 0; here.candidates.length > 0; steps++) {
-            if (steps % STEPS_PER_LOOK_AT_THE_CLOCK == 0
+            if (steps % STEPS_PER_TIMEOUT_CHECK == 0
                     && System.nanoTime() - startNanos >= timeoutNanos) {
                 return Result.TIMEOUT;
             }
@@ -127,11 +130,11 @@ final class Search<S, I, O> {
             }
             Step<S, I, O> next = next(here);
             if (next == null) {
-                stuckAt(here);
+                recordDeadEnd(here);
                 if (here.previous == null) {
                     return Result.NOT_FOUND;
                 }
-                takeBack(here);
+                backtrack(here);
                 next = here.previous;
             }
             here = next;
@@ -139,19 +142,19 @@ final class Search<S, I, O> {
         return Result.FOUND;
     }
 
-    /** What {@link Result#NOT_FOUND} found instead. */
+    /** Explains a {@link Result#NOT_FOUND}. */
     Violation violation(String key) {
         return explanation.violation(key);
     }
 
-    /** The operations that may be placed now, by return; the first is the one that must be. */
+    /** Returns the operations that may be placed next, ordered by return time. */
     private int[] candidates(int prefix) {
         IntStream.Builder found = IntStream.builder();
         long firstReturn = Operation.NEVER;
         for (int i = prefix; i < known.size(); i = placed.nextClearBit(i + 1)) {
             Operation<I, O> operation = known.get(i);
             if (operation.calledAt() > firstReturn) {
-                break; // and so are all after it
+                break; // the remaining operations were called even later
             }
             found.add(i);
             firstReturn = Math.min(firstReturn, operation.returnedAt());
@@ -167,10 +170,10 @@ final class Search<S, I, O> {
         return known.get(here.candidates[0]).returnedAt();
     }
 
-    /** Goes to a point that is new; null: there is none from here. */
+    /** Advances to an unvisited configuration, or returns null if none is reachable from here. */
     private @Nullable Step<S, I, O> next(Step<S, I, O> here) {
         if (here.tried == 0) {
-            int index = certain(here);
+            int index = safeCandidate(here);
             if (index >= 0) {
                 here.tried = here.candidates.length;
                 here.unknownsTried = unknown.size();
@@ -189,8 +192,8 @@ final class Search<S, I, O> {
             int index = here.unknownsTried++;
             Operation<I, O> operation = unknown.get(index);
             if (operation.calledAt() > firstReturn) {
-                here.unknownsTried = unknown.size(); // all after it are later
-            } else if (!unknownPlaced.get(index) && !hasTwinToPlaceFirst(index)) {
+                here.unknownsTried = unknown.size(); // the rest were called even later
+            } else if (!unknownPlaced.get(index) && !hasEarlierUnplacedEquivalent(index)) {
                 Step<S, I, O> next = tryToPlace(here, operation, index);
                 if (next != null) {
                     return next;
@@ -201,13 +204,12 @@ final class Search<S, I, O> {
     }
 
     /**
-     * A candidate that can go first in any order that goes on from here, so that nothing else needs
-     * to be tried; -1 if there is none.
+     * Returns a candidate that is safe to place without trying alternatives, or -1.
      *
-     * <p>Such is one that only reads, and reads what is there. If there is none, the next one
-     * writes, so that a write that nobody sees can go before it.
+     * <p>A read that matches the current state is safe. If there is none, the next operation must
+     * be a write, so a write that no read observed can safely precede it.
      */
-    private int certain(Step<S, I, O> here) {
+    private int safeCandidate(Step<S, I, O> here) {
         int overwritten = -1;
         for (int index : here.candidates) {
             Operation<I, O> operation = known.get(index);
@@ -215,49 +217,49 @@ final class Search<S, I, O> {
                 if (apply(here.state, operation).equals(Optional.of(here.state))) {
                     return index;
                 }
-            } else if (overwritten < 0 && unseen.get(index)) {
+            } else if (overwritten < 0 && unobserved.get(index)) {
                 overwritten = index;
             }
         }
         return overwritten;
     }
 
-    /** Of two operations that are alike, the one called first can do all that the other can. */
-    private boolean hasTwinToPlaceFirst(int index) {
-        return twins[index] >= 0 && !unknownPlaced.get(twins[index]);
+    /** Of two equivalent operations, the earlier one can be placed wherever the later one can. */
+    private boolean hasEarlierUnplacedEquivalent(int index) {
+        return equivalents[index] >= 0 && !unknownPlaced.get(equivalents[index]);
     }
 
     private @Nullable Step<S, I, O> tryToPlace(
             Step<S, I, O> here, Operation<I, O> operation, int index) {
         S state = apply(here.state, operation).orElse(null);
-        if (state == null || isTheSameWithoutTheLast(here, operation, state)) {
+        if (state == null || makesPreviousStepRedundant(here, operation, state)) {
             return null;
         }
         BitSet set = operation.isUnknown() ? unknownPlaced : placed;
         set.set(index);
         int prefix = placed.nextClearBit(here.prefix);
-        if (!visited.add(placed, prefix, stillToBeTold(state), state)) {
+        if (!visited.add(placed, prefix, relevantUnknowns(state), state)) {
             set.clear(index);
             return null;
         }
         return new Step<>(here, state, operation, index, prefix, candidates(prefix));
     }
 
-    /** The placed operations of unknown outcome, without those that no longer make a difference. */
-    private BitSet stillToBeTold(S state) {
-        BitSet some = new BitSet();
+    /** Returns the placed unknown operations that could still affect a later state. */
+    private BitSet relevantUnknowns(S state) {
+        BitSet relevant = new BitSet();
         for (int i = unknownPlaced.nextSetBit(0); i >= 0; i = unknownPlaced.nextSetBit(i + 1)) {
-            some.set(i, model.mayStillHaveEffect(state, unknown.get(i).input()));
+            relevant.set(i, model.mayStillHaveEffect(state, unknown.get(i).input()));
         }
-        return some;
+        return relevant;
     }
 
     /**
-     * Whether an operation of unknown outcome was just placed for nothing: this one leads to the
-     * same state from the point before, where it is tried as well. Keeps chains of unknown writes,
-     * of which each overwrites the one before, from being tried in all orders.
+     * Returns whether the previous step placed an unknown operation in vain, because {@code
+     * operation} reaches the same state without it. This prunes the permutations of unknown writes
+     * that overwrite each other.
      */
-    private boolean isTheSameWithoutTheLast(
+    private boolean makesPreviousStepRedundant(
             Step<S, I, O> here, Operation<I, O> operation, S state) {
         return here.previous != null
                 && here.placed != null
@@ -272,13 +274,13 @@ final class Search<S, I, O> {
                 .orElseGet(() -> model.effect(state, operation.input()));
     }
 
-    private void takeBack(Step<S, I, O> here) {
+    private void backtrack(Step<S, I, O> here) {
         if (here.placed != null) {
             (here.placed.isUnknown() ? unknownPlaced : placed).clear(here.index);
         }
     }
 
-    private void stuckAt(Step<S, I, O> here) {
+    private void recordDeadEnd(Step<S, I, O> here) {
         long firstReturn = firstReturn(here);
         if (!explanation.isWorthTelling(
                 here.state, firstReturn, placed.cardinality(), unknownPlaced.cardinality())) {

@@ -5,8 +5,9 @@ import io.flaredb.it.history.VersionedRegister.Output;
 import java.util.List;
 
 /**
- * Words for versioned keys: {@code put 1 =a}, {@code get}, {@code delete 1}; {@code found 1 =a},
- * {@code absent}, {@code swapped 2}, {@code conflict 1 =a}, {@code conflict 0 -}, {@code at 1}.
+ * Text encoding for CAS keys. Requests are {@code put 1 =a}, {@code overwrite =a}, {@code get},
+ * {@code delete 1} and {@code range-delete}. Responses are {@code found 1 =a}, {@code absent},
+ * {@code swapped 2}, {@code conflict 1 =a}, {@code conflict 0 -} and {@code at 1}.
  */
 final class VersionedNotation implements Notation<Input, Output> {
     @Override
@@ -16,6 +17,8 @@ final class VersionedNotation implements Notation<Input, Output> {
             case Input.Put(long expected, String value) ->
                     List.of("put", word(expected), Notation.word(value));
             case Input.Delete(long expected) -> List.of("delete", word(expected));
+            case Input.Overwrite(String value) -> List.of("overwrite", Notation.word(value));
+            case Input.RangeDelete _ -> List.of("range-delete");
         };
     }
 
@@ -42,6 +45,8 @@ final class VersionedNotation implements Notation<Input, Output> {
             case "get 1" -> new Input.Get();
             case "put 3" -> new Input.Put(version(words), Notation.value(words.get(2)));
             case "delete 2" -> new Input.Delete(version(words));
+            case "overwrite 2" -> new Input.Overwrite(Notation.value(words.get(1)));
+            case "range-delete 1" -> new Input.RangeDelete();
             default -> throw Notation.unreadable(words);
         };
     }

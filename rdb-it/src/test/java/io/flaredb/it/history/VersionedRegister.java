@@ -4,66 +4,76 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * A key of the versioned key space.
+ * Model of a CAS key.
  *
- * <p>A swap on version v gives v + 1. A create gives a version above every one the key ever had;
- * how far above depends on deletes of other keys in its region, so any is right. If a create's
- * outcome is unknown, its version is too, until an answer names it.
+ * <p>A write to a key at version v produces v + 1. A create produces a version above every version
+ * that the key ever had. The model accepts any such version, because it depends on deletes of other
+ * keys in the region. If the outcome of a create is unknown, its version is unknown until a
+ * response reveals it.
  */
 public final class VersionedRegister
         implements Model<
                 VersionedRegister.State, VersionedRegister.Input, VersionedRegister.Output> {
 
-    /** What may be asked of a key. Versions are unsigned, 0 means absent. */
+    /** A request. Versions are unsigned, and 0 means absent. */
     public sealed interface Input {
         record Get() implements Input {}
 
         record Put(long expectedVersion, String value) implements Input {}
 
         record Delete(long expectedVersion) implements Input {}
+
+        /** An unconditional put. */
+        record Overwrite(String value) implements Input {}
+
+        /** A range delete that covers the key. */
+        record RangeDelete() implements Input {}
     }
 
-    /** What may be answered. */
+    /** A response. */
     public sealed interface Output {
-        /** The answer to a get. */
+        /** The response to a get of an existing key. */
         record Found(long version, String value) implements Output {}
 
-        /** The answer to a get of a key that is not there. */
+        /** The response to a get of an absent key. */
         record Absent() implements Output {}
 
         /**
-         * A put or delete took effect.
+         * A write succeeded.
          *
-         * @param version 0 after a delete
+         * @param version the new version; 0 after a delete
          */
         record Swapped(long version) implements Output {}
 
         /**
-         * A put or delete had no effect.
+         * A put or delete found a different version and had no effect.
          *
-         * @param version 0: the key is absent
-         * @param value empty: the key is absent
+         * @param version 0 if the key is absent
+         * @param value empty if the key is absent
          */
         record Conflict(long version, Optional<String> value) implements Output {}
 
         /**
-         * A check, or a put or delete that had no effect, perhaps because of another key of its
-         * batch, told the key's version and not its value.
+         * A batch reported the key's version without changing the key. The operation was a check,
+         * or the batch had a conflict on any of its keys.
          *
-         * @param version 0: the key is absent
+         * @param version 0 if the key is absent
          */
         record At(long version) implements Output {}
     }
 
-    /** What is known of a key. */
+    /** The state of a key, as far as the responses reveal it. */
     public sealed interface State {
-        /** The key is absent. {@code highest} is the highest version it ever had. */
+        /**
+         * The key is absent, and {@code highest} is a lower bound of the highest version it ever
+         * had.
+         */
         record Absent(long highest) implements State {}
 
-        /** The key is at a version, which is the highest it ever had. */
+        /** The key exists at a known version, which is the highest it ever had. */
         record Present(long version, String value) implements State {}
 
-        /** The key was created, with a version above {@code highest} that nobody knows yet. */
+        /** The key exists at an unknown version above {@code highest}. */
         record Created(long highest, String value) implements State {}
     }
 
@@ -79,6 +89,14 @@ public final class VersionedRegister
             case Input.Put put -> write(state, put.expectedVersion(), Optional.of(put), output);
             case Input.Delete delete ->
                     write(state, delete.expectedVersion(), Optional.empty(), output);
+            case Input.Overwrite(String value) ->
+                    output instanceof Output.Swapped(long version)
+                            ? present(overwrite(state, value), version, value)
+                            : Optional.empty();
+            case Input.RangeDelete _ ->
+                    output.equals(new Output.Swapped(0))
+                            ? Optional.of(rangeDelete(state))
+                            : Optional.empty();
         };
     }
 
@@ -93,7 +111,9 @@ public final class VersionedRegister
     }
 
     /**
-     * @param put empty: it is a delete
+     * Steps a conditional write.
+     *
+     * @param put empty for a delete
      */
     private static Optional<State> write(
             State state, long expected, Optional<Input.Put> put, Output output) {
@@ -115,11 +135,11 @@ public final class VersionedRegister
     }
 
     private static Optional<State> putTo(State state, long expected, String value, long version) {
-        boolean right =
+        boolean valid =
                 expected == 0
                         ? state instanceof State.Absent(long highest) && isAbove(version, highest)
                         : isAt(state, expected) && version == expected + 1;
-        return right ? Optional.of(new State.Present(version, value)) : Optional.empty();
+        return valid ? Optional.of(new State.Present(version, value)) : Optional.empty();
     }
 
     private static Optional<State> delete(State state, long expected) {
@@ -127,6 +147,22 @@ public final class VersionedRegister
             return onlyAbsent(state);
         }
         return isAt(state, expected) ? Optional.of(new State.Absent(expected)) : Optional.empty();
+    }
+
+    private static State overwrite(State state, String value) {
+        return switch (state) {
+            case State.Absent absent -> new State.Created(absent.highest(), value);
+            case State.Present present -> new State.Present(present.version() + 1, value);
+            case State.Created created -> new State.Created(created.highest() + 1, value);
+        };
+    }
+
+    private static State rangeDelete(State state) {
+        return switch (state) {
+            case State.Absent absent -> absent;
+            case State.Present present -> new State.Absent(present.version());
+            case State.Created created -> new State.Absent(created.highest() + 1);
+        };
     }
 
     @Override
@@ -143,6 +179,8 @@ public final class VersionedRegister
             }
             case Input.Delete(long expected) ->
                     expected == 0 ? Optional.empty() : delete(state, expected);
+            case Input.Overwrite(String value) -> Optional.of(overwrite(state, value));
+            case Input.RangeDelete _ -> Optional.of(rangeDelete(state));
         };
     }
 
@@ -154,8 +192,9 @@ public final class VersionedRegister
     }
 
     /**
-     * A swap or delete on a version that was left behind never has an effect again. One on the very
-     * version that is had none yet, or the version would be another, so there is nothing to tell.
+     * A conditional write can take effect later only if its expected version still lies ahead. If
+     * it expects the current version, it cannot have been placed yet, so it need not be tracked
+     * either.
      */
     @Override
     public boolean mayStillHaveEffect(State state, Input input) {
@@ -163,6 +202,7 @@ public final class VersionedRegister
             case Input.Get get -> false;
             case Input.Put put -> isAhead(state, put.expectedVersion());
             case Input.Delete delete -> isAhead(state, delete.expectedVersion());
+            case Input.Overwrite _, Input.RangeDelete _ -> true;
         };
     }
 
@@ -177,17 +217,25 @@ public final class VersionedRegister
         };
     }
 
-    /** Creates of values that nobody saw are alike. */
+    /** Creates of values that no read observed are equivalent, and so are such overwrites. */
     @Override
     public Object likeness(Input input, Set<Output> outputs) {
-        return input instanceof Input.Put(long expected, String value)
-                        && expected == 0
-                        && outputs.stream().noneMatch(output -> shows(output, value))
-                ? "an unseen create"
-                : input;
+        return switch (input) {
+            case Input.Put(long expected, String value)
+                    when expected == 0 && isUnobserved(value, outputs) ->
+                    "unobserved create";
+            case Input.Overwrite(String value) when isUnobserved(value, outputs) ->
+                    "unobserved overwrite";
+            case Input.Put _, Input.Overwrite _, Input.Get _, Input.Delete _, Input.RangeDelete _ ->
+                    input;
+        };
     }
 
-    private static boolean shows(Output output, String value) {
+    private static boolean isUnobserved(String value, Set<Output> outputs) {
+        return outputs.stream().noneMatch(output -> reveals(output, value));
+    }
+
+    private static boolean reveals(Output output, String value) {
         return switch (output) {
             case Output.Found found -> found.value().equals(value);
             case Output.Conflict conflict -> conflict.value().equals(Optional.of(value));
@@ -201,7 +249,7 @@ public final class VersionedRegister
         return state instanceof State.Absent ? Optional.of(state) : Optional.empty();
     }
 
-    /** The state in which a client has seen this version with this value. */
+    /** Returns the state after a response revealed this version and value, if that is possible. */
     private static Optional<State> present(State state, long version, String value) {
         boolean possible =
                 switch (state) {
@@ -213,7 +261,7 @@ public final class VersionedRegister
         return possible ? Optional.of(new State.Present(version, value)) : Optional.empty();
     }
 
-    /** The state in which a client was told this version. */
+    /** Returns the state after a response revealed this version, if that is possible. */
     private static Optional<State> at(State state, long version) {
         if (version == 0) {
             return onlyAbsent(state);
@@ -225,7 +273,7 @@ public final class VersionedRegister
         };
     }
 
-    /** Whether the key may be at this version, which is not 0. */
+    /** Returns whether the key can be at this non-zero version. */
     private static boolean isAt(State state, long version) {
         return switch (state) {
             case State.Absent absent -> false;

@@ -8,36 +8,38 @@ import io.flaredb.it.history.VersionedRegister.Output;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
-/** Planted violations, each of which must be caught, and their harmless twins. */
+/** Hand-written violations that the checker must detect, and similar histories that are valid. */
 class VersionedRegisterTest {
     private static final Input GET = new Input.Get();
     private static final Output ABSENT = new Output.Absent();
     private static final Output DELETED = new Output.Swapped(0);
 
-    private final Plot<Input, Output> plot = new Plot<>();
+    private final Plot<Input, Output> history = new Plot<>();
 
     @Test
     void catchesAStaleRead() {
-        plot.then(put(0, "a"), swapped(1)).then(put(1, "b"), swapped(2)).then(GET, found(1, "a"));
+        history.then(put(0, "a"), swapped(1))
+                .then(put(1, "b"), swapped(2))
+                .then(GET, found(1, "a"));
 
         assertViolation();
     }
 
     @Test
-    void allowsAReadDuringASwapToSeeWhatWasBefore() {
-        plot.then(put(0, "a"), swapped(1));
-        Plot<Input, Output>.Open swap = plot.call(put(1, "b"));
-        plot.then(GET, found(1, "a")).then(GET, found(2, "b"));
+    void allowsReadConcurrentWithCasToReturnOldValue() {
+        history.then(put(0, "a"), swapped(1));
+        Plot<Input, Output>.Open swap = history.call(put(1, "b"));
+        history.then(GET, found(1, "a")).then(GET, found(2, "b"));
         swap.returns(swapped(2));
 
         assertLinearizable();
     }
 
     @Test
-    void catchesAReadThatGoesBackDuringASwap() {
-        plot.then(put(0, "a"), swapped(1));
-        Plot<Input, Output>.Open swap = plot.call(put(1, "b"));
-        plot.then(GET, found(2, "b")).then(GET, found(1, "a"));
+    void catchesNonMonotonicReadsDuringCas() {
+        history.then(put(0, "a"), swapped(1));
+        Plot<Input, Output>.Open swap = history.call(put(1, "b"));
+        history.then(GET, found(2, "b")).then(GET, found(1, "a"));
         swap.returns(swapped(2));
 
         assertViolation();
@@ -45,9 +47,9 @@ class VersionedRegisterTest {
 
     @Test
     void catchesALostUpdate() {
-        plot.then(put(0, "a"), swapped(1));
-        Plot<Input, Output>.Open one = plot.call(put(1, "b"));
-        Plot<Input, Output>.Open other = plot.call(put(1, "c"));
+        history.then(put(0, "a"), swapped(1));
+        Plot<Input, Output>.Open one = history.call(put(1, "b"));
+        Plot<Input, Output>.Open other = history.call(put(1, "c"));
         one.returns(swapped(2));
         other.returns(swapped(2));
 
@@ -55,10 +57,10 @@ class VersionedRegisterTest {
     }
 
     @Test
-    void allowsOneOfTwoSwapsToMeetTheOther() {
-        plot.then(put(0, "a"), swapped(1));
-        Plot<Input, Output>.Open one = plot.call(put(1, "b"));
-        Plot<Input, Output>.Open other = plot.call(put(1, "c"));
+    void allowsOneOfTwoConcurrentSwapsToConflict() {
+        history.then(put(0, "a"), swapped(1));
+        Plot<Input, Output>.Open one = history.call(put(1, "b"));
+        Plot<Input, Output>.Open other = history.call(put(1, "c"));
         one.returns(conflict(2, "c"));
         other.returns(swapped(2));
 
@@ -66,37 +68,41 @@ class VersionedRegisterTest {
     }
 
     @Test
-    void catchesAnAcknowledgedCreateThatIsGone() {
-        plot.then(put(0, "a"), swapped(1)).then(GET, ABSENT);
+    void catchesLostCreate() {
+        history.then(put(0, "a"), swapped(1)).then(GET, ABSENT);
 
         assertViolation();
     }
 
     @Test
     void catchesASwapThatWasAppliedTwice() {
-        plot.then(put(0, "a"), swapped(1)).then(put(1, "b"), swapped(2)).then(GET, found(3, "b"));
+        history.then(put(0, "a"), swapped(1))
+                .then(put(1, "b"), swapped(2))
+                .then(GET, found(3, "b"));
 
         assertViolation();
     }
 
-    /** The bug that request ids are there to prevent. */
+    /** This is the bug that request IDs prevent. */
     @Test
     void catchesAConflictAgainstTheClientsOwnWrite() {
-        plot.then(put(0, "a"), swapped(1)).then(put(1, "b"), conflict(2, "b"));
+        history.then(put(0, "a"), swapped(1)).then(put(1, "b"), conflict(2, "b"));
 
         assertViolation();
     }
 
     @Test
-    void allowsAConflictAgainstTheSameValueOfAnother() {
-        plot.then(put(0, "a"), swapped(1)).unknown(put(1, "b")).then(put(1, "b"), conflict(2, "b"));
+    void allowsConflictWithEqualValueFromAnotherClient() {
+        history.then(put(0, "a"), swapped(1))
+                .unknown(put(1, "b"))
+                .then(put(1, "b"), conflict(2, "b"));
 
         assertLinearizable();
     }
 
     @Test
     void catchesAnUnknownSwapThatWasAppliedTwice() {
-        plot.then(put(0, "a"), swapped(1))
+        history.then(put(0, "a"), swapped(1))
                 .unknown(put(1, "b"))
                 .then(GET, found(2, "b"))
                 .then(delete(2), DELETED)
@@ -106,8 +112,8 @@ class VersionedRegisterTest {
     }
 
     @Test
-    void catchesAVersionThatIsUsedAgainAfterADelete() {
-        plot.then(put(0, "a"), swapped(1))
+    void catchesVersionReuseAfterDelete() {
+        history.then(put(0, "a"), swapped(1))
                 .then(put(1, "b"), swapped(2))
                 .then(delete(2), DELETED)
                 .then(put(0, "c"), swapped(2));
@@ -116,8 +122,8 @@ class VersionedRegisterTest {
     }
 
     @Test
-    void catchesAVersionBelowOneOfLongAgo() {
-        plot.then(put(0, "a"), swapped(7))
+    void catchesVersionBelowAnEarlierOne() {
+        history.then(put(0, "a"), swapped(7))
                 .then(delete(7), DELETED)
                 .then(delete(0), DELETED)
                 .then(put(0, "b"), swapped(3));
@@ -126,8 +132,8 @@ class VersionedRegisterTest {
     }
 
     @Test
-    void allowsACreateAfterADeleteToJumpAnyFar() {
-        plot.then(put(0, "a"), swapped(1))
+    void allowsCreateAfterDeleteToSkipVersions() {
+        history.then(put(0, "a"), swapped(1))
                 .then(delete(1), DELETED)
                 .then(put(0, "b"), swapped(9))
                 .then(GET, found(9, "b"));
@@ -137,7 +143,7 @@ class VersionedRegisterTest {
 
     @Test
     void comparesVersionsUnsigned() {
-        plot.then(put(0, "a"), swapped(Long.MAX_VALUE))
+        history.then(put(0, "a"), swapped(Long.MAX_VALUE))
                 .then(delete(Long.MAX_VALUE), DELETED)
                 .then(put(0, "b"), swapped(Long.MIN_VALUE))
                 .then(put(Long.MIN_VALUE, "c"), swapped(Long.MIN_VALUE + 1));
@@ -146,8 +152,8 @@ class VersionedRegisterTest {
     }
 
     @Test
-    void catchesAnUnknownCreateUnderAnOldVersion() {
-        plot.then(put(0, "a"), swapped(3))
+    void catchesUnknownCreateThatReusesVersion() {
+        history.then(put(0, "a"), swapped(3))
                 .then(delete(3), DELETED)
                 .unknown(put(0, "b"))
                 .then(GET, found(3, "b"));
@@ -156,50 +162,50 @@ class VersionedRegisterTest {
     }
 
     @Test
-    void catchesAnUnknownCreateThatIsSeenUnderTwoVersions() {
-        plot.unknown(put(0, "a")).then(GET, found(5, "a")).then(GET, found(6, "a"));
+    void catchesUnknownCreateObservedAtTwoVersions() {
+        history.unknown(put(0, "a")).then(GET, found(5, "a")).then(GET, found(6, "a"));
 
         assertViolation();
     }
 
     @Test
     void allowsAnUnknownCreateToBeSwappedBeforeItsVersionIsRead() {
-        plot.unknown(put(0, "a")).then(put(5, "b"), swapped(6)).then(GET, found(6, "b"));
+        history.unknown(put(0, "a")).then(put(5, "b"), swapped(6)).then(GET, found(6, "b"));
 
         assertLinearizable();
     }
 
     @Test
     void catchesASwapThatSkipsAVersion() {
-        plot.then(put(0, "a"), swapped(1)).then(put(1, "b"), swapped(3));
+        history.then(put(0, "a"), swapped(1)).then(put(1, "b"), swapped(3));
 
         assertViolation();
     }
 
     @Test
-    void catchesAReadOfAValueThatNobodyWrote() {
-        plot.then(put(0, "a"), swapped(1)).unknown(put(1, "b")).then(GET, found(2, "c"));
+    void catchesReadOfValueThatWasNeverWritten() {
+        history.then(put(0, "a"), swapped(1)).unknown(put(1, "b")).then(GET, found(2, "c"));
 
         assertViolation();
     }
 
     @Test
-    void catchesAConflictWithAVersionThatNeverWas() {
-        plot.then(put(0, "a"), swapped(1)).then(put(7, "b"), conflict(2, "a"));
+    void catchesConflictWithNonexistentVersion() {
+        history.then(put(0, "a"), swapped(1)).then(put(7, "b"), conflict(2, "a"));
 
         assertViolation();
     }
 
     @Test
     void catchesAConflictWithTheExpectedVersion() {
-        plot.then(put(0, "a"), swapped(1)).then(put(1, "b"), conflict(1, "a"));
+        history.then(put(0, "a"), swapped(1)).then(put(1, "b"), conflict(1, "a"));
 
         assertViolation();
     }
 
     @Test
-    void allowsAConflictWithTheVersionThatIs() {
-        plot.then(delete(4), new Output.Conflict(0, Optional.empty()))
+    void allowsConflictWithCurrentVersion() {
+        history.then(delete(4), new Output.Conflict(0, Optional.empty()))
                 .then(put(0, "a"), swapped(1))
                 .then(put(7, "b"), conflict(1, "a"))
                 .then(delete(7), conflict(1, "a"))
@@ -210,7 +216,7 @@ class VersionedRegisterTest {
 
     @Test
     void allowsAnUnknownSwapToBeSeen() {
-        plot.then(put(0, "a"), swapped(1))
+        history.then(put(0, "a"), swapped(1))
                 .unknown(put(1, "b"))
                 .then(GET, found(1, "a"))
                 .then(GET, found(2, "b"));
@@ -220,7 +226,7 @@ class VersionedRegisterTest {
 
     @Test
     void allowsAnUnknownSwapNeverToBeSeen() {
-        plot.then(put(0, "a"), swapped(1))
+        history.then(put(0, "a"), swapped(1))
                 .unknown(put(1, "b"))
                 .then(put(1, "c"), swapped(2))
                 .then(GET, found(2, "c"));
@@ -229,8 +235,8 @@ class VersionedRegisterTest {
     }
 
     @Test
-    void catchesAnUnknownSwapThatIsSeenAndThenIsNot() {
-        plot.then(put(0, "a"), swapped(1))
+    void catchesUnknownSwapThatIsRolledBack() {
+        history.then(put(0, "a"), swapped(1))
                 .unknown(put(1, "b"))
                 .then(GET, found(2, "b"))
                 .then(GET, found(1, "a"));
@@ -240,38 +246,40 @@ class VersionedRegisterTest {
 
     @Test
     void allowsAnUnknownDeleteToBeSeenButNotUndone() {
-        plot.then(put(0, "a"), swapped(1)).unknown(delete(1)).then(GET, ABSENT);
+        history.then(put(0, "a"), swapped(1)).unknown(delete(1)).then(GET, ABSENT);
         assertLinearizable();
 
-        plot.then(GET, found(1, "a"));
+        history.then(GET, found(1, "a"));
         assertViolation();
     }
 
     @Test
-    void catchesABatchThatWasToldAVersionOfLongAgo() {
-        plot.then(put(0, "a"), swapped(1)).then(put(1, "b"), swapped(2)).then(put(1, "c"), at(1));
-
-        assertViolation();
-    }
-
-    @Test
-    void catchesACheckThatPassedAtAVersionThatNeverWas() {
-        plot.then(put(0, "a"), swapped(1)).then(GET, at(2));
+    void catchesBatchThatReportsStaleVersion() {
+        history.then(put(0, "a"), swapped(1))
+                .then(put(1, "b"), swapped(2))
+                .then(put(1, "c"), at(1));
 
         assertViolation();
     }
 
     @Test
-    void catchesABatchThatWasToldOfAKeyThatIsAbsent() {
-        plot.then(delete(1), at(1));
+    void catchesCheckThatPassesAtNonexistentVersion() {
+        history.then(put(0, "a"), swapped(1)).then(GET, at(2));
 
         assertViolation();
     }
 
-    /** Another key of the batch was not. */
     @Test
-    void allowsABatchToHaveNoEffectThoughTheKeyIsAtTheExpectedVersion() {
-        plot.then(put(0, "a"), swapped(1))
+    void catchesBatchThatReportsVersionOfAbsentKey() {
+        history.then(delete(1), at(1));
+
+        assertViolation();
+    }
+
+    /** Another key of the batch had a conflict. */
+    @Test
+    void allowsBatchConflictWhileThisKeyMatches() {
+        history.then(put(0, "a"), swapped(1))
                 .then(put(1, "b"), at(1))
                 .then(delete(1), at(1))
                 .then(GET, found(1, "a"));
@@ -280,11 +288,50 @@ class VersionedRegisterTest {
     }
 
     @Test
-    void knowsTheVersionOfAnUnknownCreateOnceABatchWasToldIt() {
-        plot.unknown(put(0, "a")).then(GET, at(5));
+    void learnsVersionOfUnknownCreateFromBatchResponse() {
+        history.unknown(put(0, "a")).then(GET, at(5));
         assertLinearizable();
 
-        plot.then(GET, found(6, "a"));
+        history.then(GET, found(6, "a"));
+        assertViolation();
+    }
+
+    @Test
+    void catchesKeyThatSurvivesRangeDelete() {
+        history.then(put(0, "a"), swapped(1))
+                .then(new Input.RangeDelete(), DELETED)
+                .then(GET, found(1, "a"));
+
+        assertViolation();
+    }
+
+    @Test
+    void catchesVersionReuseAfterRangeDelete() {
+        history.then(put(0, "a"), swapped(1))
+                .then(new Input.RangeDelete(), DELETED)
+                .then(put(0, "b"), swapped(1));
+
+        assertViolation();
+    }
+
+    @Test
+    void catchesRangeDeleteThatIsAppliedTwice() {
+        history.then(put(0, "a"), swapped(1))
+                .unknown(new Input.RangeDelete())
+                .then(GET, ABSENT)
+                .then(put(0, "b"), swapped(2));
+        assertLinearizable();
+
+        history.then(GET, ABSENT);
+        assertViolation();
+    }
+
+    @Test
+    void catchesOverwriteThatIsAppliedTwice() {
+        history.then(put(0, "a"), swapped(1)).then(new Input.Overwrite("b"), swapped(2));
+        assertLinearizable();
+
+        history.then(new Input.Overwrite("c"), swapped(4));
         assertViolation();
     }
 
@@ -297,7 +344,8 @@ class VersionedRegisterTest {
     }
 
     private Report check() {
-        return new Linearizability<>(new VersionedRegister(), Limits.DEFAULT).check(plot.history());
+        return new Linearizability<>(new VersionedRegister(), Limits.DEFAULT)
+                .check(history.history());
     }
 
     private static Input put(long expected, String value) {

@@ -8,22 +8,21 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * The points a search has been at: which operations were placed, and the state after them.
+ * The configurations that a search has visited: the placed operations and the resulting state.
  *
- * <p>Of two points that differ only in operations of unknown outcome, the one that used fewer of
- * them can reach all that the other can, so the other is as good as visited. Without this rule the
- * points multiply with each unknown operation.
+ * <p>If two configurations differ only in operations with an unknown outcome, the one that placed a
+ * subset of them subsumes the other. Without this rule, each unknown operation would double the
+ * number of configurations.
  */
 final class Visited<S> {
-    private static final int POINT_BYTES =
-            300; // key, state, map entry, list, and the search's own step
+    private static final int POINT_BYTES = 300; // key, state, map entry, list and search step
 
     /**
-     * Known operations are placed nearly in the order of their calls, so the set of them is a
-     * prefix and a few more.
+     * A set of placed operations and a state. Completed operations are placed almost in call order,
+     * so the set is stored as a prefix and a few extra bits.
      *
-     * @param prefix the number of operations before the first one not placed
-     * @param beyond those placed of the rest, see {@link BitSet#toLongArray}
+     * @param prefix number of operations before the first unplaced one
+     * @param beyond the placed operations after the prefix; see {@link BitSet#toLongArray}
      */
     private record Point<S>(int prefix, long[] beyond, S state) {
         @Override
@@ -44,9 +43,9 @@ final class Visited<S> {
     private long sizeBytes;
 
     /**
-     * Notes a point; false if it, or one as good, was there before.
+     * Adds a configuration, and returns false if it or one that subsumes it was visited before.
      *
-     * @param prefix the first known operation not placed
+     * @param prefix index of the first unplaced completed operation
      */
     boolean add(BitSet known, int prefix, BitSet unknown, S state) {
         long[] beyond = known.get(prefix, Math.max(prefix, known.length())).toLongArray();
@@ -65,14 +64,14 @@ final class Visited<S> {
         return true;
     }
 
-    /** An estimate, of what was ever added. */
+    /** Returns the estimated size of all configurations ever added. */
     long sizeBytes() {
         return sizeBytes;
     }
 
     private static boolean isSubset(long[] small, long[] large) {
         if (small.length > large.length) {
-            return false; // the last word of an array is not 0
+            return false; // the last word of a BitSet array is never 0
         }
         for (int i = 0; i < small.length; i++) {
             if ((small[i] & ~large[i]) != 0) {

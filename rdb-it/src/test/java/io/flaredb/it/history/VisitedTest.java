@@ -10,7 +10,7 @@ class VisitedTest {
     private final Visited<String> visited = new Visited<>();
 
     @Test
-    void knowsAPointAgain() {
+    void recognizesVisitedConfiguration() {
         assertThat(visited.add(set(0, 1, 3), 2, set(), "a")).isTrue();
 
         assertThat(visited.add(set(0, 1, 3), 2, set(), "a")).isFalse();
@@ -20,7 +20,7 @@ class VisitedTest {
     }
 
     @Test
-    void takesAPointWithMoreUnknownOperationsForVisited() {
+    void treatsSupersetOfUnknownOperationsAsVisited() {
         assertThat(visited.add(set(0), 1, set(70), "a")).isTrue();
 
         assertThat(visited.add(set(0), 1, set(70), "a")).isFalse();

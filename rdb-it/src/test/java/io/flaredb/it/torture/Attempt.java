@@ -15,33 +15,35 @@ import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /**
- * Runs operations and notes how they ended: an error is taken at its word, so that a client which
- * says "surely no effect" and is wrong is caught by the checker.
+ * Runs a client operation and records its outcome. An error that promises "no effect" is recorded
+ * as such, so the checker detects a client that makes this promise wrongly.
  */
 final class Attempt {
     private final Tally tally;
     private final Problems problems;
-    private final Predicate<CorruptionException> damage;
-    private final boolean mayRefuse;
+    private final Predicate<CorruptionException> isInjectedCorruption;
+    private final boolean mayRejectWrites;
 
     /**
-     * @param damage whether what an operation ended with is the damage that a fault has done
-     * @param mayRefuse whether there are faults that keep a store from writing
+     * Creates a runner.
+     *
+     * @param isInjectedCorruption tests whether an injected fault explains a corruption error
+     * @param mayRejectWrites whether the run includes faults that make a store reject writes
      */
     Attempt(
             Tally tally,
             Problems problems,
-            Predicate<CorruptionException> damage,
-            boolean mayRefuse) {
+            Predicate<CorruptionException> isInjectedCorruption,
+            boolean mayRejectWrites) {
         this.tally = tally;
         this.problems = problems;
-        this.damage = damage;
-        this.mayRefuse = mayRefuse;
+        this.isInjectedCorruption = isInjectedCorruption;
+        this.mayRejectWrites = mayRejectWrites;
     }
 
-    /** How an operation ended: with an answer, or without. */
+    /** The outcome of an operation. */
     sealed interface Ended<A> {
-        record Answered<A>(A answer) implements Ended<A> {}
+        record Answered<A>(A response) implements Ended<A> {}
 
         record NoEffect<A>() implements Ended<A> {}
 
@@ -49,36 +51,35 @@ final class Attempt {
     }
 
     /**
-     * Does an operation on keys of one region.
+     * Runs an operation on keys of one region. If the outcome is unknown, asks the client once to
+     * resolve it.
      *
-     * <p>If its outcome stays unknown, the client is asked to find out.
-     *
-     * @param calls one for each key; those of an answered operation are left to the caller
-     * @param settled what an operation would have answered that came to this
+     * @param calls one call per key; the caller completes them if the operation succeeds
+     * @param mapResolved maps the resolved outcome of a write to the outcome of the operation
      */
     <A> Ended<A> at(
             Tally.Kind kind,
             List<TorturedKey> keys,
             List<? extends Call<?, ?>> calls,
             Supplier<A> operation,
-            Function<WriteOutcome, Ended<A>> settled) {
+            Function<WriteOutcome, Ended<A>> mapResolved) {
         keys.forEach(TorturedKey::called);
         int region = keys.getFirst().region();
         try {
-            A answer = operation.get();
+            A response = operation.get();
             tally.ended(kind, End.ACKNOWLEDGED, region);
-            return new Ended.Answered<>(answer);
+            return new Ended.Answered<>(response);
         } catch (FlareDbException e) {
             return switch (e) {
                 case UnavailableException unavailable -> noEffect(kind, region, calls);
                 case RequestRejectedException refused -> {
-                    if (!mayRefuse) {
+                    if (!mayRejectWrites) {
                         problems.report(Problems.Kind.UNEXPECTED_ERROR, kind + " " + refused);
                     }
                     yield noEffect(kind, region, calls);
                 }
                 case OutcomeUnknownException unknown ->
-                        resolve(unknown, kind, keys, calls, settled);
+                        resolve(unknown, kind, keys, calls, mapResolved);
                 case InvalidRequestException invalid -> {
                     problems.report(Problems.Kind.UNEXPECTED_ERROR, kind + " " + invalid);
                     yield noEffect(kind, region, calls);
@@ -95,15 +96,15 @@ final class Attempt {
             Tally.Kind kind,
             List<TorturedKey> keys,
             List<? extends Call<?, ?>> calls,
-            Function<WriteOutcome, Ended<A>> settled) {
+            Function<WriteOutcome, Ended<A>> mapResolved) {
         int region = keys.getFirst().region();
         try {
-            Ended<A> ended = settled.apply(outcome.resolve());
+            Ended<A> ended = mapResolved.apply(outcome.resolve());
             tally.resolved();
             return switch (ended) {
-                case Ended.Answered<A> answered -> {
+                case Ended.Answered<A> completed -> {
                     tally.ended(kind, End.ACKNOWLEDGED, region);
-                    yield answered;
+                    yield completed;
                 }
                 case Ended.NoEffect<A> none -> noEffect(kind, region, calls);
                 case Ended.Unknown<A> unknown -> unknown(kind, keys);
@@ -115,9 +116,10 @@ final class Attempt {
         }
     }
 
-    /** A problem, unless a fault explains it. */
+    /** Reports an unexpected error, unless an injected fault explains it. */
     private <A> Ended<A> failed(RuntimeException e, Tally.Kind kind, List<TorturedKey> keys) {
-        if (!(e instanceof CorruptionException corruption) || !damage.test(corruption)) {
+        if (!(e instanceof CorruptionException corruption)
+                || !isInjectedCorruption.test(corruption)) {
             problems.report(Problems.Kind.UNEXPECTED_ERROR, kind + " " + e);
         }
         return unknown(kind, keys);

@@ -12,29 +12,29 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 
 class AttemptTest {
-    private final AtomicBoolean damage = new AtomicBoolean();
+    private final AtomicBoolean corruptionInjected = new AtomicBoolean();
     private final Problems problems = new Problems();
     private final Attempt attempt =
-            new Attempt(new Tally(1), problems, failure -> damage.get(), false);
+            new Attempt(new Tally(1), problems, failure -> corruptionInjected.get(), false);
 
     @Test
-    void takesCorruptionForAProblemUnlessAServerHoldsDamage() {
-        damage.set(true);
-        fails(new CorruptionException("damaged"));
+    void reportsCorruptionUnlessItWasInjected() {
+        corruptionInjected.set(true);
+        runFailingWith(new CorruptionException("damaged"));
         assertThat(problems.all()).isEmpty();
 
-        damage.set(false);
-        fails(new CorruptionException("damaged"));
+        corruptionInjected.set(false);
+        runFailingWith(new CorruptionException("damaged"));
         assertThat(problems.count(Kind.UNEXPECTED_ERROR)).isEqualTo(1);
     }
 
     @Test
-    void takesARefusalForAProblemWhereNoDiskFails() {
-        fails(new RequestRejectedException("full"));
+    void reportsRejectionWhenNoDiskFaultIsEnabled() {
+        runFailingWith(new RequestRejectedException("full"));
         assertThat(problems.count(Kind.UNEXPECTED_ERROR)).isEqualTo(1);
     }
 
-    private void fails(FlareDbException failure) {
+    private void runFailingWith(FlareDbException failure) {
         Ended<String> ended =
                 attempt.at(
                         Tally.Kind.RAW_PUT,

@@ -24,55 +24,55 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
 /**
- * Records that are written before the load and never again: several times what the servers' caches
- * hold, so that reads of them come from tables on disk, of servers that have just started as well.
- * Whoever reads one must find what was written.
+ * A data set that is written once before the workload and then only read. It is several times
+ * larger than the servers' caches, so reads come from SST files, also on servers that have just
+ * restarted. Every read must return exactly what was written.
  */
 final class Ballast {
-    /** Of each kind, raw and versioned. */
-    private static final int RECORDS_OF_A_REGION = 1_000;
+    /** Number of raw keys, and of CAS keys, in each region. */
+    private static final int KEYS_PER_REGION = 1_000;
 
     private static final int VALUE_BYTES = 1_024;
-    private static final int AT_ONCE = 250;
+    private static final int WRITE_BATCH_SIZE = 250;
     private static final double READS_PER_SECOND = 50;
 
-    /** By a scan or a batch, which some of the reads are. */
-    private static final int READ_TOGETHER = 50;
+    /** Number of keys in a scan or batch read. */
+    private static final int READ_BATCH_SIZE = 50;
 
     private final int regions;
     private final Tally tally;
     private final Problems problems;
-    private final Predicate<CorruptionException> damage;
+    private final Predicate<CorruptionException> isInjectedCorruption;
     private final LoadThreads threads;
 
     /**
-     * Writes the records; blocks until all are there.
+     * Writes the data set and blocks until it is complete.
      *
-     * @param db with patience: a write that fails ends the run before it has begun
+     * @param db a client with a long timeout, because a failed write aborts the run
      */
     static void write(FlareDb db, int regions) {
         for (int region = 0; region < regions; region++) {
-            for (int from = 0; from < RECORDS_OF_A_REGION; from += AT_ONCE) {
+            for (int from = 0; from < KEYS_PER_REGION; from += WRITE_BATCH_SIZE) {
                 write(db, region, from);
             }
         }
     }
 
     /**
-     * Starts to read some of the records, which must have been written.
+     * Starts a thread that reads random parts of the data set, which must have been written.
      *
-     * @param damage whether what a read ended with is the damage that a fault has done
+     * @param isInjectedCorruption tests whether an injected fault explains a corruption error
      */
     Ballast(
             FlareDb db,
             TortureOptions options,
             Tally tally,
             Problems problems,
-            Predicate<CorruptionException> damage) {
+            Predicate<CorruptionException> isInjectedCorruption) {
         this.regions = options.regions();
         this.tally = tally;
         this.problems = problems;
-        this.damage = damage;
+        this.isInjectedCorruption = isInjectedCorruption;
         SplittableRandom random = new SplittableRandom(options.seed());
         threads = new LoadThreads(problems);
         threads.add("ballast", READS_PER_SECOND, () -> step(db, random));
@@ -81,14 +81,14 @@ final class Ballast {
     private static void write(FlareDb db, int region, int from) {
         Map<Bytes, Bytes> entries = new LinkedHashMap<>();
         List<CasOperation> creations = new ArrayList<>();
-        for (int i = from; i < from + AT_ONCE; i++) {
+        for (int i = from; i < from + WRITE_BATCH_SIZE; i++) {
             Bytes key = key(region, i);
             entries.put(key, value(key));
             creations.add(CasOperation.swap(key, 0, value(key)));
         }
         db.raw().batchPut(entries);
         if (!(db.cas().batch(creations) instanceof CasBatchResult.Swapped)) {
-            throw new IllegalStateException("region " + region + " has records already");
+            throw new IllegalStateException("region " + region + " is not empty");
         }
     }
 
@@ -96,7 +96,7 @@ final class Ballast {
         return Bytes.utf8(KeyRing.keyOf(region, "ballast-%05d".formatted(number)));
     }
 
-    /** No two keys have the same, and none is compressed to much less than half. */
+    /** Returns a value that is unique to the key and compresses to about half of its size. */
     private static Bytes value(Bytes key) {
         byte[] random = new byte[VALUE_BYTES / 2];
         new SplittableRandom(key.hashCode()).nextBytes(random);
@@ -109,14 +109,14 @@ final class Ballast {
 
     private void step(FlareDb db, SplittableRandom random) {
         int region = random.nextInt(regions);
-        int from = random.nextInt(RECORDS_OF_A_REGION - READ_TOGETHER);
-        int dice = random.nextInt(40);
-        boolean versioned = dice % 2 == 0;
-        List<Bytes> keys = keys(region, from, dice < 3 ? READ_TOGETHER : 1);
+        int from = random.nextInt(KEYS_PER_REGION - READ_BATCH_SIZE);
+        int choice = random.nextInt(40);
+        boolean versioned = choice % 2 == 0;
+        List<Bytes> keys = keys(region, from, choice < 3 ? READ_BATCH_SIZE : 1);
         Tally.Kind kind = versioned ? Tally.Kind.CAS_GET : Tally.Kind.RAW_GET;
         try {
             List<Item> found =
-                    switch (dice) {
+                    switch (choice) {
                         case 0, 2 -> scanVersioned(db, keys);
                         case 1 -> random.nextBoolean() ? scanRaw(db, keys) : batchGet(db, keys);
                         default ->
@@ -129,17 +129,17 @@ final class Ballast {
         } catch (UnavailableException | RequestRejectedException e) {
             tally.ended(kind, End.FAILED, region);
         } catch (CorruptionException e) {
-            if (!damage.test(e)) {
+            if (!isInjectedCorruption.test(e)) {
                 throw e;
             }
-            tally.ended(kind, End.FAILED, region); // the damage was found, as it must be
+            tally.ended(kind, End.FAILED, region); // the injected corruption was detected
         }
     }
 
     /**
-     * A record.
+     * A key and its content.
      *
-     * @param content a value, or one with its version
+     * @param content the value, or for a CAS key the value and its version
      */
     record Item(Bytes key, Object content) {}
 
@@ -188,51 +188,51 @@ final class Ballast {
     }
 
     /**
-     * Tells of what was read and is not what was written: a record that is gone, another one, one
-     * twice, one that nobody wrote, or another order.
+     * Reports missing, changed, duplicate, unexpected and misordered keys.
      *
-     * @param written in the order of keys
+     * @param written the expected entries, in order
      */
     static void compare(List<Item> written, List<Item> found, Problems problems) {
         Set<Bytes> keys = found.stream().map(Item::key).collect(Collectors.toSet());
-        List<Item> left = new ArrayList<>();
+        List<Item> expected = new ArrayList<>();
         for (Item item : written) {
             if (keys.contains(item.key())) {
-                left.add(item);
+                expected.add(item);
             } else {
-                problems.report(Problems.Kind.LOST, "ballast " + item.key() + " is gone");
+                problems.report(Problems.Kind.LOST, "static key " + item.key() + " is missing");
             }
         }
         int same = 0;
-        while (same < Math.min(left.size(), found.size())
-                && left.get(same).equals(found.get(same))) {
+        while (same < Math.min(expected.size(), found.size())
+                && expected.get(same).equals(found.get(same))) {
             same++;
         }
-        if (same < Math.max(left.size(), found.size())) {
+        if (same < Math.max(expected.size(), found.size())) {
             problems.report(
                     Problems.Kind.VIOLATION,
-                    "ballast has %s instead of %s".formatted(at(found, same), at(left, same)));
+                    "static data has %s instead of %s"
+                            .formatted(at(found, same), at(expected, same)));
         }
     }
 
     private static String at(List<Item> items, int index) {
-        return index < items.size() ? items.get(index).toString() : "no record";
+        return index < items.size() ? items.get(index).toString() : "no entry";
     }
 
-    /** Ends the reading. */
+    /** Stops the reader thread. */
     void end() throws InterruptedException {
         threads.end();
     }
 
     /**
-     * Reads every record once more.
+     * Reads and verifies the complete data set.
      *
-     * @param reader of a cluster that has recovered
+     * @param reader a client of the recovered cluster
      */
     void readAll(FlareDb reader) {
         for (int region = 0; region < regions; region++) {
-            List<Bytes> keys = keys(region, 0, RECORDS_OF_A_REGION);
-            threads.run("ballast of region " + region, () -> readAll(reader, keys));
+            List<Bytes> keys = keys(region, 0, KEYS_PER_REGION);
+            threads.run("static data of region " + region, () -> readAll(reader, keys));
         }
     }
 

@@ -16,14 +16,14 @@ class BallastTest {
     private final Problems problems = new Problems();
 
     @Test
-    void findsNothingWrongWithWhatWasWritten() {
+    void acceptsUnchangedData() {
         reads(A, B, C);
 
         assertThat(problems.all()).isEmpty();
     }
 
     @Test
-    void findsARecordThatIsGone() {
+    void detectsMissingKey() {
         reads(A, C);
 
         assertThat(problems.count(Kind.LOST)).isEqualTo(1);
@@ -31,28 +31,28 @@ class BallastTest {
     }
 
     @Test
-    void findsARecordThatIsAnotherOne() {
+    void detectsChangedValue() {
         reads(A, item("b", "1"), C);
 
         assertThat(problems.count(Kind.VIOLATION)).isEqualTo(1);
     }
 
     @Test
-    void findsARecordThatComesTwice() {
+    void detectsDuplicateKey() {
         reads(A, B, B, C);
 
         assertThat(problems.count(Kind.VIOLATION)).isEqualTo(1);
     }
 
     @Test
-    void findsRecordsInAnotherOrder() {
+    void detectsWrongOrder() {
         reads(B, A, C);
 
         assertThat(problems.count(Kind.VIOLATION)).isEqualTo(1);
     }
 
     @Test
-    void findsARecordThatNobodyWrote() {
+    void detectsUnexpectedKey() {
         reads(A, B, C, item("d", "4"));
 
         assertThat(problems.count(Kind.VIOLATION)).isEqualTo(1);

@@ -9,9 +9,11 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Looks at what clients were told of one versioned key without any search, so that it neither errs
- * as the checker might nor gives up: values are unique, so each has one version and each version
- * one value, for ever; and the last read shows no version below one that was acknowledged.
+ * Checks invariants of one CAS key's history without a search. This check is independent of the
+ * linearizability checker and always terminates.
+ *
+ * <p>Written values are unique, so versions and values must map one to one. The final read must not
+ * return a version below an acknowledged one.
  */
 final class CasAudit {
     private final String key;
@@ -19,7 +21,9 @@ final class CasAudit {
     private final Map<String, Long> versionOf = new HashMap<>();
     private final Map<Long, String> valueOf = new HashMap<>();
     private long highestAcknowledged;
+    private long highestAcknowledgedCalledAt;
     private long highestDelete;
+    private long lastRangeDeleteReturnedAt = -1;
 
     private CasAudit(String key, Problems problems) {
         this.key = key;
@@ -27,19 +31,25 @@ final class CasAudit {
     }
 
     /**
-     * @param history of one key; the operation that returned last is a read of the recovered
-     *     cluster, after all others
+     * Checks one key.
+     *
+     * @param history the key's operations, ending with a read from the recovered cluster
      */
     static void check(String key, List<Operation<Input, Output>> history, Problems problems) {
         CasAudit audit = new CasAudit(key, problems);
-        history.forEach(audit::see);
+        history.forEach(audit::observe);
         LastRead.of(history)
                 .ifPresentOrElse(
-                        audit::compare,
-                        () -> problems.report(Kind.NOT_RECOVERED, key + " can't be read"));
+                        audit::checkFinalRead,
+                        () ->
+                                problems.report(
+                                        Kind.NOT_RECOVERED, key + " could not be read at the end"));
     }
 
-    private void see(Operation<Input, Output> operation) {
+    private void observe(Operation<Input, Output> operation) {
+        if (operation.input() instanceof Input.RangeDelete) {
+            lastRangeDeleteReturnedAt = Math.max(lastRangeDeleteReturnedAt, operation.returnedAt());
+        }
         if (operation.isUnknown()) {
             if (operation.input() instanceof Input.Delete(long expected)) {
                 highestDelete = max(highestDelete, expected);
@@ -47,49 +57,61 @@ final class CasAudit {
             return;
         }
         switch (operation.output().orElseThrow()) {
-            case Output.Found(long version, String value) -> holds(version, value);
+            case Output.Found(long version, String value) -> checkOneToOne(version, value);
             case Output.Conflict conflict ->
-                    conflict.value().ifPresent(value -> holds(conflict.version(), value));
+                    conflict.value().ifPresent(value -> checkOneToOne(conflict.version(), value));
             case Output.Absent absent -> {}
-            case Output.At at -> {} // of the value that it is of nothing is told
-            case Output.Swapped(long version) -> swapped(operation.input(), version);
+            case Output.At at -> {} // carries no value
+            case Output.Swapped(long version) -> swapped(operation, version);
         }
     }
 
-    private void swapped(Input input, long version) {
-        switch (input) {
-            case Input.Put put -> {
-                holds(version, put.value());
-                highestAcknowledged = max(highestAcknowledged, version);
-            }
+    private void swapped(Operation<Input, Output> operation, long version) {
+        switch (operation.input()) {
+            case Input.Put put -> written(operation, version, put.value());
+            case Input.Overwrite overwrite -> written(operation, version, overwrite.value());
+            case Input.RangeDelete _ -> {}
             case Input.Delete delete ->
                     highestDelete = max(highestDelete, delete.expectedVersion());
             case Input.Get get ->
-                    problems.report(Kind.UNEXPECTED_ERROR, key + ": a read has swapped");
+                    problems.report(
+                            Kind.UNEXPECTED_ERROR, key + ": a read returned the result of a write");
         }
     }
 
-    private void holds(long version, String value) {
+    private void written(Operation<Input, Output> operation, long version, String value) {
+        checkOneToOne(version, value);
+        if (isBelow(highestAcknowledged, version)) {
+            highestAcknowledged = version;
+            highestAcknowledgedCalledAt = operation.calledAt();
+        }
+    }
+
+    private void checkOneToOne(long version, String value) {
         Long otherVersion = versionOf.putIfAbsent(value, version);
         if (otherVersion != null && otherVersion != version) {
             problems.report(
                     Kind.DOUBLED,
-                    "%s: %s is version %d and %d".formatted(key, value, otherVersion, version));
+                    "%s: value %s has versions %d and %d"
+                            .formatted(key, value, otherVersion, version));
         }
         String otherValue = valueOf.putIfAbsent(version, value);
         if (otherValue != null && !otherValue.equals(value)) {
             problems.report(
                     Kind.REUSED_VERSION,
-                    "%s: version %d is %s and %s".formatted(key, version, otherValue, value));
+                    "%s: version %d has values %s and %s"
+                            .formatted(key, version, otherValue, value));
         }
     }
 
-    private void compare(Output last) {
+    private void checkFinalRead(Output last) {
         boolean lost =
                 switch (last) {
                     case Output.Found(long version, String value) ->
                             isBelow(version, highestAcknowledged);
-                    case Output.Absent absent -> isBelow(highestDelete, highestAcknowledged);
+                    case Output.Absent absent ->
+                            isBelow(highestDelete, highestAcknowledged)
+                                    && lastRangeDeleteReturnedAt < highestAcknowledgedCalledAt;
                     case Output.Swapped swapped -> true;
                     case Output.Conflict conflict -> true;
                     case Output.At at -> true;
@@ -97,7 +119,8 @@ final class CasAudit {
         if (lost) {
             problems.report(
                     Kind.LOST,
-                    "%s: version %d was acknowledged, deletes went up to %d, the end is %s"
+                    ("%s: version %d was acknowledged and the highest deleted version"
+                                    + " is %d, but the final read returned %s")
                             .formatted(key, highestAcknowledged, highestDelete, last));
         }
     }

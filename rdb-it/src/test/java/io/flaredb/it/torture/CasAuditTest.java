@@ -16,7 +16,7 @@ class CasAuditTest {
     private final Problems problems = new Problems();
 
     @Test
-    void findsNothingWrongWithARightHistory() {
+    void acceptsValidHistory() {
         then(new Input.Put(0, "a"), new Output.Swapped(1));
         then(new Input.Put(0, "b"), new Output.Conflict(1, Optional.of("a")));
         unknown(new Input.Delete(1));
@@ -27,7 +27,7 @@ class CasAuditTest {
     }
 
     @Test
-    void findsAVersionThatStoodForTwoWrites() {
+    void detectsReusedVersion() {
         then(new Input.Put(0, "a"), new Output.Swapped(1));
         then(new Input.Delete(1), new Output.Swapped(0));
         then(new Input.Put(0, "b"), new Output.Swapped(1));
@@ -37,16 +37,16 @@ class CasAuditTest {
     }
 
     @Test
-    void findsAWriteThatTookEffectTwice() {
+    void detectsWriteAppliedTwice() {
         then(new Input.Put(0, "a"), new Output.Swapped(1));
         then(new Input.Get(), new Output.Found(3, "a"));
         endsWith(new Output.Found(3, "a"));
 
-        assertThat(problems.count(Kind.DOUBLED)).isPositive(); // each time it is seen
+        assertThat(problems.count(Kind.DOUBLED)).isPositive(); // once per observation
     }
 
     @Test
-    void findsASwapThatIsGone() {
+    void detectsLostUpdate() {
         then(new Input.Put(0, "a"), new Output.Swapped(1));
         then(new Input.Put(1, "b"), new Output.Swapped(2));
         endsWith(new Output.Found(1, "a"));
@@ -55,7 +55,7 @@ class CasAuditTest {
     }
 
     @Test
-    void findsAKeyThatIsGoneThoughNobodyDeletedIt() {
+    void detectsLostKey() {
         then(new Input.Put(0, "a"), new Output.Swapped(1));
         then(new Input.Delete(1), new Output.Swapped(0));
         then(new Input.Put(0, "b"), new Output.Swapped(4));
@@ -65,7 +65,7 @@ class CasAuditTest {
     }
 
     @Test
-    void takesADeleteOfUnknownOutcomeForAReason() {
+    void acceptsAbsentKeyAfterUnknownDelete() {
         then(new Input.Put(0, "a"), new Output.Swapped(1));
         unknown(new Input.Delete(1));
         endsWith(new Output.Absent());
@@ -74,7 +74,25 @@ class CasAuditTest {
     }
 
     @Test
-    void saysThatAKeyCouldNotBeRead() {
+    void acceptsAbsentKeyAfterRangeDelete() {
+        then(new Input.Put(0, "a"), new Output.Swapped(1));
+        then(new Input.RangeDelete(), new Output.Swapped(0));
+        endsWith(new Output.Absent());
+
+        assertThat(problems.all()).isEmpty();
+    }
+
+    @Test
+    void detectsLostKeyThatWasWrittenAfterRangeDelete() {
+        then(new Input.RangeDelete(), new Output.Swapped(0));
+        then(new Input.Overwrite("a"), new Output.Swapped(1));
+        endsWith(new Output.Absent());
+
+        assertThat(problems.count(Kind.LOST)).isEqualTo(1);
+    }
+
+    @Test
+    void reportsMissingFinalRead() {
         then(new Input.Put(0, "a"), new Output.Swapped(1));
 
         CasAudit.check("key", history, problems);

@@ -16,8 +16,8 @@ import java.util.Map;
 import java.util.random.RandomGenerator;
 
 /**
- * One thread's batches of swaps, deletes and checks. To the checker these are operations on single
- * keys at the same time; one that meets a conflict tells each key's version but no value.
+ * Issues the CAS batches of one workload thread. The checker sees a batch as concurrent single-key
+ * operations. A conflict reveals each key's version but not its value.
  */
 final class CasBatchClient {
     private final int number;
@@ -28,7 +28,7 @@ final class CasBatchClient {
     private final RandomGenerator random;
     private int writes;
 
-    /** One key's part. */
+    /** The part of a batch that concerns one key. */
     private record Part(TorturedKey key, CasOperation operation, Call<Input, Output> call) {}
 
     CasBatchClient(
@@ -47,15 +47,15 @@ final class CasBatchClient {
     }
 
     void step() {
-        List<TorturedKey> together = new ArrayList<>(keys.anyOfOneRegion(random));
+        List<TorturedKey> group = new ArrayList<>(keys.anyOfOneRegion(random));
         if (random.nextBoolean()) {
-            together.removeLast();
+            group.removeLast();
         }
-        List<Part> parts = together.stream().map(this::part).toList();
+        List<Part> parts = group.stream().map(this::part).toList();
         Ended<CasBatchResult> ended =
                 attempt.at(
                         Tally.Kind.CAS_BATCH,
-                        together,
+                        group,
                         parts.stream().map(Part::call).toList(),
                         () -> cas.batch(parts.stream().map(Part::operation).toList()),
                         CasBatchClient::settled);
@@ -69,10 +69,10 @@ final class CasBatchClient {
     }
 
     /**
-     * Looks at what a batch was told beyond what the histories of its keys will show.
+     * Checks the properties of a batch result that per-key histories cannot express.
      *
-     * @throws IllegalStateException if that can't be: a conflict in which nothing differs, a check
-     *     that passed at another version, a key that was deleted and has one
+     * @throws IllegalStateException if a conflict reports only expected versions, a check passed at
+     *     a different version, or a deleted key has a version
      */
     static void judge(List<CasOperation> operations, CasBatchResult result) {
         boolean possible =
@@ -92,7 +92,8 @@ final class CasBatchClient {
                                     .allMatch(each -> is(versions, each, each.expectedVersion()));
                 };
         if (!possible) {
-            throw new IllegalStateException(operations + " came to " + result);
+            throw new IllegalStateException(
+                    operations + " returned the impossible result " + result);
         }
     }
 
@@ -102,15 +103,15 @@ final class CasBatchClient {
 
     private Part part(TorturedKey key) {
         long expected = key.guessedVersion(random);
-        int dice = random.nextInt(10);
-        if (dice < 7) {
+        int choice = random.nextInt(10);
+        if (choice < 7) {
             String value = "b" + number + "." + writes++;
             return new Part(
                     key,
                     CasOperation.swap(key.bytes(), expected, Bytes.utf8(value)),
                     recorder.call(number, key.name(), new Input.Put(expected, value)));
         }
-        return dice < 8
+        return choice < 8
                 ? new Part(
                         key,
                         CasOperation.delete(key.bytes(), expected),
@@ -121,7 +122,7 @@ final class CasBatchClient {
                         recorder.call(number, key.name(), new Input.Get()));
     }
 
-    /** What a batch's answer tells of one key. */
+    /** Returns the part of a batch result that concerns one key. */
     static Output told(CasOperation operation, CasBatchResult result) {
         long version = version(operation, result);
         return switch (result) {
@@ -141,7 +142,8 @@ final class CasBatchClient {
                 };
         Long version = versions.get(operation.key());
         if (version == null) {
-            throw new IllegalStateException("no version of " + operation.key() + " in an answer");
+            throw new IllegalStateException(
+                    "no version for " + operation.key() + " in the batch result");
         }
         return version;
     }

@@ -19,7 +19,7 @@ class CasBatchClientTest {
             List.of(CasOperation.delete(A, 3), CasOperation.check(B, 5));
 
     @Test
-    void believesWhatMayBe() {
+    void acceptsPossibleResults() {
         assertThatCode(() -> judge(new CasBatchResult.Swapped(Map.of(A, 0L, B, 5L))))
                 .doesNotThrowAnyException();
         assertThatCode(() -> judge(new CasBatchResult.Conflict(Map.of(A, 3L, B, 6L))))
@@ -27,18 +27,18 @@ class CasBatchClientTest {
     }
 
     @Test
-    void findsAConflictInWhichNothingDiffers() {
-        refuses(new CasBatchResult.Conflict(Map.of(A, 3L, B, 5L)));
+    void detectsConflictWithoutMismatch() {
+        assertRejected(new CasBatchResult.Conflict(Map.of(A, 3L, B, 5L)));
     }
 
     @Test
-    void findsADeleteThatLeftAVersionAndACheckThatPassedAtAnother() {
-        refuses(new CasBatchResult.Swapped(Map.of(A, 4L, B, 5L)));
-        refuses(new CasBatchResult.Swapped(Map.of(A, 0L, B, 6L)));
+    void detectsImpossibleDeleteAndCheckResults() {
+        assertRejected(new CasBatchResult.Swapped(Map.of(A, 4L, B, 5L)));
+        assertRejected(new CasBatchResult.Swapped(Map.of(A, 0L, B, 6L)));
     }
 
     @Test
-    void putsEachVersionThatABatchWasToldInTheHistory() {
+    void recordsEveryReportedVersion() {
         assertThat(told(new CasBatchResult.Conflict(Map.of(A, 3L, B, 6L))))
                 .containsExactly(new Output.At(3), new Output.At(6));
         assertThat(told(new CasBatchResult.Swapped(Map.of(A, 0L, B, 5L))))
@@ -49,7 +49,7 @@ class CasBatchClientTest {
         return OPERATIONS.stream().map(each -> CasBatchClient.told(each, result)).toList();
     }
 
-    private static void refuses(CasBatchResult result) {
+    private static void assertRejected(CasBatchResult result) {
         assertThatThrownBy(() -> judge(result)).isInstanceOf(IllegalStateException.class);
     }
 

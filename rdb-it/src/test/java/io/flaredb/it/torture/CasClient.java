@@ -15,7 +15,7 @@ import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.random.RandomGenerator;
 
-/** One thread's operations on versioned keys, and what it is told. */
+/** Issues and records the CAS operations of one workload thread. */
 final class CasClient {
     private final int number;
     private final CasKv cas;
@@ -27,7 +27,9 @@ final class CasClient {
     private int writes;
 
     /**
-     * @param number of the thread, part of its values: none is written twice
+     * Creates the client of one thread.
+     *
+     * @param number the thread's number, which makes its values unique
      */
     CasClient(
             int number,
@@ -47,12 +49,12 @@ final class CasClient {
 
     void step() {
         TorturedKey key = keys.any(random);
-        int dice = random.nextInt(100);
-        if (dice < 10) {
+        int choice = random.nextInt(100);
+        if (choice < 10) {
             batch.step();
-        } else if (dice < 35) {
+        } else if (choice < 35) {
             get(key);
-        } else if (dice < 85) {
+        } else if (choice < 85) {
             String value = "c" + number + "." + writes++;
             long expected = key.guessedVersion(random);
             write(
@@ -70,7 +72,7 @@ final class CasClient {
         }
     }
 
-    /** Reads a key. */
+    /** Reads a key and records the result. */
     void get(TorturedKey key) {
         Call<Input, Output> call = recorder.call(number, key.name(), new Input.Get());
         Ended<Optional<VersionedValue>> ended =
@@ -107,7 +109,7 @@ final class CasClient {
         }
     }
 
-    /** A conflict is remembered without the value, so it tells too little to be checked. */
+    /** A resolved conflict has no value, so it is dropped from the history. */
     private static Ended<CasResult> settled(WriteOutcome resolution) {
         return switch (resolution) {
             case WriteOutcome.Swap(CasResult.Swapped swapped) -> new Ended.Answered<>(swapped);

@@ -5,10 +5,10 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.random.RandomGenerator;
 
-/** Wall clocks jump ahead or back, of servers and of the placement driver, and later back again. */
+/** Moves the wall clocks of servers and the PD forward or backward, and later resets them. */
 final class ClockFault implements Fault {
-    private static final long MOST_MILLIS = 15 * 60 * 1_000;
-    private static final long LITTLE_MILLIS = 3_000;
+    private static final long LARGE_JUMP_MILLIS = 15 * 60 * 1_000;
+    private static final long SMALL_JUMP_MILLIS = 3_000;
 
     private List<Machine> victims = List.of();
 
@@ -20,13 +20,13 @@ final class ClockFault implements Fault {
         }
         List<String> jumps = new ArrayList<>();
         for (Machine victim : victims) {
-            long most = random.nextBoolean() ? MOST_MILLIS : LITTLE_MILLIS;
-            Duration jump = Duration.ofMillis(random.nextLong(-most, most));
+            long max = random.nextBoolean() ? LARGE_JUMP_MILLIS : SMALL_JUMP_MILLIS;
+            Duration jump = Duration.ofMillis(random.nextLong(-max, max));
             victim.clock().set(jump);
             jumps.add(victim + " by " + jump.toMillis() + " ms");
         }
         String text = victims.isEmpty() ? Victims.names(victims) : String.join(", ", jumps);
-        return new Deed("clock set of " + text, !victims.isEmpty());
+        return new Deed("moved the clock of " + text, !victims.isEmpty());
     }
 
     @Override

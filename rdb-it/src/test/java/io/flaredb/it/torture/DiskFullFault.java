@@ -4,25 +4,24 @@ import java.io.IOException;
 import java.util.List;
 import java.util.random.RandomGenerator;
 
-/**
- * A server's disk is filled up, to the last byte or nearly; it may refuse writes, or end itself.
- */
+/** Fills a server's disk completely or almost completely. The server may reject writes or exit. */
 final class DiskFullFault implements Fault {
-    /** Servers want 640 to go on, see {@link TortureCluster}. */
-    private static final int MOST_LEFT_KIB = 600;
+    /** Below the 640 KiB that a server needs to accept writes; see {@link TortureCluster}. */
+    private static final int MAX_FREE_KIB = 600;
 
     private List<Machine> victims = List.of();
 
     @Override
     public Deed begin(TortureCluster cluster, RandomGenerator random) throws IOException {
-        long left = random.nextBoolean() ? 0 : (long) random.nextInt(MOST_LEFT_KIB) << 10;
+        long freeBytes = random.nextBoolean() ? 0 : (long) random.nextInt(MAX_FREE_KIB) << 10;
         victims = Victims.one(cluster, random);
         for (Machine victim : victims) {
             victim.expectEnd();
-            victim.disk().fill(left);
+            victim.disk().fill(freeBytes);
         }
         String text =
-                "disk of %s filled up to %d KiB".formatted(Victims.names(victims), left >> 10);
+                "filled the disk of %s, leaving %d KiB"
+                        .formatted(Victims.names(victims), freeBytes >> 10);
         return new Deed(text, !victims.isEmpty());
     }
 

@@ -7,17 +7,17 @@ import java.util.concurrent.Callable;
 import java.util.random.RandomGenerator;
 import org.awaitility.core.ConditionTimeoutException;
 
-/** One fault, begun once and ended once by the torture's thread. */
+/** A fault that the main thread of a torture run injects once and heals once. */
 interface Fault {
     /**
-     * What a fault does.
+     * Describes an injection.
      *
-     * @param text and to whom, in a few words
-     * @param tookEffect whether it does anything: there may be nobody left to be hit
+     * @param text a short description that names the affected processes
+     * @param tookEffect false if the fault had no effect, for example because no server was running
      */
     record Deed(String text, boolean tookEffect) {}
 
-    /** Whether a fault that is begun has an effect soon. */
+    /** Waits up to two seconds for an injected fault to take effect, and returns whether it did. */
     static boolean comesTo(Callable<Boolean> effect) {
         try {
             await().atMost(Duration.ofSeconds(2)).until(effect);
@@ -27,16 +27,18 @@ interface Fault {
         }
     }
 
-    /** Begins it; it goes on when this returns. */
+    /** Injects the fault, which stays active after this method returns. */
     Deed begin(TortureCluster cluster, RandomGenerator random) throws Exception;
 
     /**
-     * Takes back what no restart would. Processes that do not run are started afterwards, by {@link
-     * Recovery}.
+     * Undoes whatever a restart would not undo. {@link Recovery} restarts stopped processes
+     * afterwards.
      */
     default void end(TortureCluster cluster) throws Exception {}
 
-    /** Whether the fault is a moment only, so that to wait before its end has no sense. */
+    /**
+     * Returns whether the fault is instantaneous, so that the round need not wait before healing.
+     */
     default boolean isMomentary() {
         return false;
     }

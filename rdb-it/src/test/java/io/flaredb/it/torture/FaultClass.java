@@ -9,34 +9,34 @@ import java.util.Locale;
 import java.util.Optional;
 import java.util.Set;
 
-/** The kinds of faults, as they are named in options and reports. */
+/** The fault types, as named in options and reports. */
 enum FaultClass {
-    /** One server, a majority or all end by {@code kill -9}. */
+    /** Kills one server, a majority or all servers with {@code kill -9}. */
     KILL,
-    /** One or several servers stand still (SIGSTOP) and go on. */
+    /** Pauses one or more servers with SIGSTOP and resumes them later. */
     PAUSE,
-    /** The same as {@link #KILL}, and what was not synced is gone. */
+    /** Like {@link #KILL}, and also discards data that was not synced. */
     POWER,
-    /** Packets between some processes are dropped: all, one way, or some percent. */
+    /** Drops packets between some processes: all of them, in one direction, or a percentage. */
     PARTITION,
-    /** Wall clocks jump. */
+    /** Moves wall clocks. */
     CLOCK,
-    /** A server's disk is full. */
+    /** Fills a server's disk. */
     DISK_FULL,
-    /** Writes or syncs fail. */
+    /** Makes writes or fsyncs fail. */
     IO_ERROR,
-    /** Bytes in the files of a server that is off change. */
+    /** Corrupts bytes in the files of a stopped server. */
     FLIP,
-    /** Regions are led by another replica. */
+    /** Transfers the leadership of regions. */
     TRANSFER,
-    /** Regions move from one server to another. */
+    /** Moves replicas between servers. */
     MEMBERSHIP,
-    /** A server misses so much that it has to get whole regions, or has lost its data. */
+    /** Forces a server to catch up from snapshots, sometimes after wiping its data. */
     SNAPSHOT,
-    /** The placement driver is killed or paused. */
+    /** Kills or pauses the PD. */
     PD;
 
-    /** A new fault of this class. */
+    /** Creates a fault of this type. */
     Fault make() {
         return switch (this) {
             case KILL -> new KillFault();
@@ -54,19 +54,19 @@ enum FaultClass {
         };
     }
 
-    /** What this machine lacks for it; empty: nothing. */
+    /** Returns the tool or privilege that this machine lacks for the fault, if any. */
     Optional<String> missing() {
         return switch (this) {
             case KILL, PAUSE, FLIP, TRANSFER, MEMBERSHIP, SNAPSHOT, PD -> Optional.empty();
             case PARTITION -> VirtualNetwork.missingPrerequisite();
             case CLOCK -> FakeClock.missingPrerequisite();
             case DISK_FULL -> SmallDisk.missingPrerequisite();
-            // A C compiler, both.
+            // Both need a C compiler.
             case POWER, IO_ERROR -> DiskErrors.missingPrerequisite();
         };
     }
 
-    /** Whether a server may be without its data afterwards. */
+    /** Returns whether the fault can destroy a server's data. */
     boolean mayLoseData() {
         return this == SNAPSHOT || this == FLIP;
     }
@@ -76,9 +76,11 @@ enum FaultClass {
     }
 
     /**
-     * Reads {@code all}, which is all that this machine can do, or names with commas between them.
+     * Parses a comma-separated list of names, or {@code all} for every fault that this machine
+     * supports.
      *
-     * @throws IllegalArgumentException with a line for a person
+     * @throws IllegalArgumentException if a name is unknown or the machine does not support the
+     *     fault
      */
     static Set<FaultClass> parse(String text) {
         Set<FaultClass> faults = EnumSet.noneOf(FaultClass.class);
@@ -91,8 +93,8 @@ enum FaultClass {
         for (String name : text.split(",", -1)) {
             FaultClass fault = named(name);
             fault.missing()
-                    .ifPresent(lack -> {
-                        throw new IllegalArgumentException(name + " needs " + lack);
+                    .ifPresent(requirement -> {
+                        throw new IllegalArgumentException(name + " needs " + requirement);
                     });
             faults.add(fault);
         }
@@ -105,6 +107,6 @@ enum FaultClass {
                 return each;
             }
         }
-        throw new IllegalArgumentException("no class of faults is named '" + name + "'");
+        throw new IllegalArgumentException("unknown fault '" + name + "'");
     }
 }

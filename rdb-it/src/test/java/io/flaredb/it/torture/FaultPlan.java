@@ -8,23 +8,24 @@ import java.util.Random;
 import java.util.Set;
 
 /**
- * Draws what comes next from a seed; the same seed gives the same plan, whatever the cluster does.
+ * Generates the rounds of faults from a seed. The plan depends on the seed only, not on how the
+ * cluster behaves.
  */
 final class FaultPlan {
-    private static final int ONE_OF_SO_MANY_IS_DOUBLE = 3;
+    private static final int ROUNDS_PER_DOUBLE_FAULT = 3;
 
     private final Random random;
     private final List<FaultClass> classes;
-    private final List<FaultClass> drawn = new ArrayList<>();
+    private final List<FaultClass> remaining = new ArrayList<>();
 
     /**
-     * One round.
+     * One round of faults.
      *
-     * @param faults one, or two that overlap
-     * @param calm without faults before
-     * @param secondAfter from the begin of the first fault to that of the second
-     * @param lasting from the begin of the last fault to the end of all
-     * @param seed of what the faults draw themselves
+     * @param faults one fault, or two that overlap
+     * @param calm fault-free time before the round
+     * @param secondAfter delay between the first and the second injection
+     * @param lasting time from the last injection until all faults are healed
+     * @param seed seed for the random choices of the faults
      */
     record Round(
             List<FaultClass> faults,
@@ -40,7 +41,7 @@ final class FaultPlan {
 
     Round next() {
         List<FaultClass> faults = new ArrayList<>(List.of(draw()));
-        if (classes.size() > 1 && random.nextInt(ONE_OF_SO_MANY_IS_DOUBLE) == 0) {
+        if (classes.size() > 1 && random.nextInt(ROUNDS_PER_DOUBLE_FAULT) == 0) {
             FaultClass second = draw();
             if (second != faults.getFirst() && !bothMayLoseData(second, faults.getFirst())) {
                 faults.add(second);
@@ -54,21 +55,21 @@ final class FaultPlan {
                 random.nextLong());
     }
 
-    /** Two servers without their data are more than a region of three replicas survives. */
+    /** A region with three replicas does not survive data loss on two servers. */
     private static boolean bothMayLoseData(FaultClass one, FaultClass other) {
         return one.mayLoseData() && other.mayLoseData();
     }
 
-    /** Each class once before any comes again, so that runs of two minutes have them all. */
+    /** Draws without replacement, so that a two-minute run includes every type. */
     private FaultClass draw() {
-        if (drawn.isEmpty()) {
-            drawn.addAll(classes);
-            Collections.shuffle(drawn, random);
+        if (remaining.isEmpty()) {
+            remaining.addAll(classes);
+            Collections.shuffle(remaining, random);
         }
-        return drawn.removeLast();
+        return remaining.removeLast();
     }
 
-    private Duration millis(int least, int most) {
-        return Duration.ofMillis(random.nextInt(least, most));
+    private Duration millis(int min, int max) {
+        return Duration.ofMillis(random.nextInt(min, max));
     }
 }

@@ -13,12 +13,12 @@ class FaultPlanTest {
     private static final Set<FaultClass> ALL = EnumSet.allOf(FaultClass.class);
 
     @Test
-    void isTheSameForTheSameSeed() {
+    void isDeterministicForASeed() {
         assertThat(rounds(1, 100)).isEqualTo(rounds(1, 100)).isNotEqualTo(rounds(2, 100));
     }
 
     @Test
-    void hasEachClassBeforeAnyComesOften() {
+    void includesEveryFaultTypeEarly() {
         Set<FaultClass> drawn =
                 rounds(3, 2 * ALL.size()).stream()
                         .flatMap(round -> round.faults().stream())
@@ -28,7 +28,7 @@ class FaultPlanTest {
     }
 
     @Test
-    void neverTakesTheDataOfTwoServersAtOnce() {
+    void neverCombinesTwoFaultsThatLoseData() {
         assertThat(rounds(4, 2_000))
                 .allSatisfy(round ->
                         assertThat(round.faults().stream().filter(FaultClass::mayLoseData))

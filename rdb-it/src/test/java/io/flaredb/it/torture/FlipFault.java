@@ -7,9 +7,11 @@ import java.util.Optional;
 import java.util.random.RandomGenerator;
 
 /**
- * Bytes rot on the disk of a server while it is off. It must not serve them: it refuses to start,
- * or ends once it reads them, and then starts anew without data. Always of the same one until it
- * has got rid of them: two that start anew are more than a region of three replicas survives.
+ * Corrupts bytes on the disk of a stopped server. The server must never serve them: it either fails
+ * to start or exits when it reads them, and is then wiped.
+ *
+ * <p>The fault targets the same server until its corrupt files are gone, because a region with
+ * three replicas does not survive two wiped servers.
  */
 final class FlipFault implements Fault {
     @Override
@@ -22,15 +24,16 @@ final class FlipFault implements Fault {
         StringBuilder text = new StringBuilder(kind + " of " + Victims.names(victims));
         for (Machine victim : victims) {
             if (!victim
-                    .isRunning()) { // power it lost may have left what cannot be told from damage
-                text.append(": off already");
+                    // the effects of a power loss could be indistinguishable from corruption
+                    .isRunning()) {
+                text.append(": already stopped");
                 continue;
             }
             victim.node().close();
             Optional<Flip> flip = kind.flip(victim.node().spec().data(), random);
             tookEffect |= flip.isPresent();
             flip.ifPresent(each -> victim.damaged(each.file()));
-            text.append(": ").append(flip.map(Flip::toString).orElse("nothing there"));
+            text.append(": ").append(flip.map(Flip::toString).orElse("no such file"));
         }
         return new Deed(text.toString(), tookEffect);
     }

@@ -3,7 +3,7 @@ package io.flaredb.it.torture;
 import java.util.List;
 import java.util.random.RandomGenerator;
 
-/** Writes or syncs of a server, or of the placement driver, fail; a server has to end itself. */
+/** Makes the writes or fsyncs of a server or the PD fail. A server must exit in response. */
 final class IoErrorFault implements Fault {
     private List<Machine> victims = List.of();
 
@@ -23,7 +23,9 @@ final class IoErrorFault implements Fault {
                 victim.diskErrors().failWrites();
             }
         }
-        String text = "%s of %s fail".formatted(syncs ? "syncs" : "writes", Victims.names(victims));
+        String text =
+                "failing the %s of %s"
+                        .formatted(syncs ? "syncs" : "writes", Victims.names(victims));
         return new Deed(text, Fault.comesTo(() -> failures() > before));
     }
 

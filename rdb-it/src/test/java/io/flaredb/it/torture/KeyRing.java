@@ -1,77 +1,90 @@
 package io.flaredb.it.torture;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.bytes.KeyRange;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.random.RandomGenerator;
 import java.util.stream.IntStream;
 
 /**
- * The keys of one key space that are under load: a few in each region, so that clients meet; a key
- * whose history is long enough gives its place to a new one. Thread-safe.
+ * The keys that the workload uses in one key space. Thread-safe.
+ *
+ * <p>Each region has one small group of active keys, so that clients contend. When the history of a
+ * key reaches its size limit, a new group replaces the whole group. The keys of a group are
+ * adjacent, so a range delete over them affects no other key.
  */
 final class KeyRing {
-    private static final int KEYS_OF_A_REGION = 3;
+    private static final int KEYS_PER_GROUP = 3;
 
     private final String prefix;
     private final int regions;
 
     @GuardedBy("this")
-    private final List<TorturedKey> current = new ArrayList<>();
+    private final List<List<TorturedKey>> activeByRegion = new ArrayList<>();
 
     @GuardedBy("this")
     private final List<TorturedKey> all = new ArrayList<>();
 
     /**
-     * @param prefix of the keys' names, behind the region's
+     * Creates the first group of each region.
+     *
+     * @param prefix follows the region's prefix in every key
      */
     KeyRing(String prefix, int regions) {
         this.prefix = prefix;
         this.regions = regions;
-        for (int i = 0; i < regions * KEYS_OF_A_REGION; i++) {
-            current.add(next(i % regions));
+        for (int region = 0; region < regions; region++) {
+            activeByRegion.add(newGroup(region));
         }
     }
 
-    /** Where the keys are to be cut, so that each region has its own: for that many regions. */
+    /** Returns the split keys that give each of the regions its own prefix. */
     static List<String> splits(int regions) {
         return IntStream.range(1, regions).mapToObj(i -> "r" + i).toList();
     }
 
-    /** A key that nobody uses otherwise. */
+    /** Returns a key with the given name in a region. */
     static String keyOf(int region, String name) {
         return "r" + region + "/" + name;
     }
 
-    private synchronized TorturedKey next(int region) {
-        TorturedKey key = new TorturedKey(keyOf(region, prefix + all.size()), region);
-        all.add(key);
-        return key;
+    /** Returns the range that contains exactly the given adjacent keys. */
+    static KeyRange rangeOf(List<TorturedKey> adjacent) {
+        return new KeyRange(adjacent.getFirst().bytes(), adjacent.getLast().bytes().next());
     }
 
-    /** Any key. */
-    synchronized TorturedKey any(RandomGenerator random) {
-        return at(random.nextInt(current.size()));
+    private synchronized List<TorturedKey> newGroup(int region) {
+        String name = keyOf(region, prefix + all.size() / KEYS_PER_GROUP + "-");
+        List<TorturedKey> group =
+                IntStream.range(0, KEYS_PER_GROUP)
+                        .mapToObj(i -> new TorturedKey(name + i, region))
+                        .toList();
+        all.addAll(group);
+        return group;
     }
 
-    /** All keys of any one region. */
+    /** Returns a random active key. */
+    TorturedKey any(RandomGenerator random) {
+        return anyOfOneRegion(random).get(random.nextInt(KEYS_PER_GROUP));
+    }
+
+    /** Returns one or more adjacent active keys of a random region, in key order. */
+    List<TorturedKey> randomAdjacent(RandomGenerator random) {
+        int from = random.nextInt(KEYS_PER_GROUP);
+        return anyOfOneRegion(random).subList(from, random.nextInt(from, KEYS_PER_GROUP) + 1);
+    }
+
+    /** Returns all active keys of a random region, in key order. */
     synchronized List<TorturedKey> anyOfOneRegion(RandomGenerator random) {
         int region = random.nextInt(regions);
-        return IntStream.range(0, KEYS_OF_A_REGION)
-                .mapToObj(i -> at(region + i * regions))
-                .toList();
-    }
-
-    private synchronized TorturedKey at(int place) {
-        TorturedKey key = current.get(place);
-        if (key.isWornOut()) {
-            key = next(key.region());
-            current.set(place, key);
+        if (activeByRegion.get(region).stream().anyMatch(TorturedKey::isWornOut)) {
+            activeByRegion.set(region, newGroup(region));
         }
-        return key;
+        return activeByRegion.get(region);
     }
 
-    /** All keys ever used. */
+    /** Returns every key that was ever active. */
     synchronized List<TorturedKey> all() {
         return List.copyOf(all);
     }

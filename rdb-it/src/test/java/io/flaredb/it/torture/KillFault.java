@@ -3,7 +3,7 @@ package io.flaredb.it.torture;
 import java.util.List;
 import java.util.random.RandomGenerator;
 
-/** {@code kill -9} of one server, a majority or all. */
+/** Kills one server, a majority or all servers with {@code kill -9}. */
 final class KillFault implements Fault {
     @Override
     public Deed begin(TortureCluster cluster, RandomGenerator random) {

@@ -5,11 +5,11 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 
-/** What the read at the end of a run found. */
+/** Finds the result of the final read in a key's history. */
 final class LastRead {
     private LastRead() {}
 
-    /** The answer to the operation that was called last; empty: it has none. */
+    /** Returns the response to the final read, or empty if that read failed. */
     static <I, O> Optional<O> of(List<Operation<I, O>> history) {
         return history.stream()
                 .max(Comparator.comparingLong(Operation::calledAt))

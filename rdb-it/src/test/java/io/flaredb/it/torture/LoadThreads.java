@@ -6,18 +6,18 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Threads that each repeat a step of their own until they are ended. Whatever a step throws is a
- * problem, and its thread goes on: a load that fades away unnoticed would prove nothing.
+ * Threads that each repeat one workload step until they are stopped. An exception in a step is
+ * reported as a problem and the thread continues, so that the load cannot decline unnoticed.
  *
- * <p>For the torture's thread.
+ * <p>Confined to the main thread of the run.
  */
 final class LoadThreads {
-    /** An operation and the question what became of it take 10 s each. */
-    private static final Duration LONGEST_STEP = Duration.ofMinutes(1);
+    /** A step is an operation and possibly its resolution, which take up to 10 s each. */
+    private static final Duration STEP_TIMEOUT = Duration.ofMinutes(1);
 
     private final Problems problems;
     private final List<Thread> threads = new ArrayList<>();
-    private volatile boolean ended;
+    private volatile boolean stopped;
 
     LoadThreads(Problems problems) {
         this.problems = problems;
@@ -26,7 +26,7 @@ final class LoadThreads {
     /**
      * Starts a thread.
      *
-     * @param perSecond steps, at most
+     * @param perSecond maximum number of steps per second
      */
     void add(String name, double perSecond, Runnable step) {
         threads.add(Thread.ofPlatform().name(name).start(() -> repeat(name, perSecond, step)));
@@ -34,35 +34,34 @@ final class LoadThreads {
 
     private void repeat(String name, double perSecond, Runnable step) {
         Pacer pace = new Pacer(perSecond);
-        while (!ended) {
+        while (!stopped) {
             pace.await();
             run(name, step);
         }
     }
 
-    /** Does one step in the caller's thread; whatever it throws is a problem. */
+    /** Runs one step on the calling thread and reports any exception as a problem. */
     void run(String name, Runnable step) {
         try {
             step.run();
-        } catch (Throwable e) { // a thread that ends would take its part of the load along
+        } catch (Throwable e) { // a dead thread would silently reduce the load
             problems.report(Problems.Kind.UNEXPECTED_ERROR, name + ": " + e);
         }
     }
 
-    /** Ends all threads; one that has ended before is a problem. What they did is then seen. */
+    /** Stops and joins all threads. A thread that terminated early is reported as a problem. */
     void end() throws InterruptedException {
         for (Thread thread : threads) {
             if (!thread.isAlive()) {
                 problems.report(
                         Problems.Kind.UNEXPECTED_ERROR,
-                        thread.getName() + " has ended before the load");
+                        thread.getName() + " terminated before the workload was stopped");
             }
         }
-        ended = true;
+        stopped = true;
         for (Thread thread : threads) {
-            if (!thread.join(LONGEST_STEP)) {
-                problems.report(
-                        Problems.Kind.UNEXPECTED_ERROR, thread.getName() + " does not come back");
+            if (!thread.join(STEP_TIMEOUT)) {
+                problems.report(Problems.Kind.UNEXPECTED_ERROR, thread.getName() + " did not stop");
             }
         }
     }

@@ -10,7 +10,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Isolated;
 
-@Isolated("a thread ends by an exception, which fails whoever awaits anything in the process")
+@Isolated("an uncaught exception fails every Awaitility wait in the JVM")
 class LoadThreadsTest {
     private static final double PER_SECOND = 1_000;
 
@@ -18,32 +18,32 @@ class LoadThreadsTest {
     private final LoadThreads threads = new LoadThreads(problems);
 
     @Test
-    void goOnAfterAStepThatFailsAndTellOfIt() throws InterruptedException {
+    void reportsFailedStepAndContinues() throws InterruptedException {
         AtomicInteger steps = new AtomicInteger();
         threads.add(
                 "load-1",
                 PER_SECOND,
                 () -> {
                     if (steps.incrementAndGet() == 1) {
-                        throw new AssertionError("what nobody expects");
+                        throw new AssertionError("unexpected failure");
                     }
                 });
 
         await().atMost(FlareProcess.DEADLINE).until(() -> steps.get() > 2);
         threads.end();
 
-        assertThat(problems.all()).singleElement().asString().contains("what nobody expects");
+        assertThat(problems.all()).singleElement().asString().contains("unexpected failure");
     }
 
     @Test
-    void tellOfOneThatEndedBeforeTheLoad() throws InterruptedException {
+    void reportsThreadThatTerminatedEarly() throws InterruptedException {
         AtomicReference<Thread> thread = new AtomicReference<>(Thread.currentThread());
         threads.add(
                 "load-1",
                 PER_SECOND,
                 () -> {
                     thread.set(Thread.currentThread());
-                    throw new Untellable();
+                    throw new UnprintableException();
                 });
         await().dontCatchUncaughtExceptions()
                 .atMost(FlareProcess.DEADLINE)
@@ -52,15 +52,15 @@ class LoadThreadsTest {
         threads.end();
 
         assertThat(problems.count(Kind.UNEXPECTED_ERROR)).isEqualTo(1);
-        assertThat(problems.all()).singleElement().asString().contains("load-1 has ended");
+        assertThat(problems.all()).singleElement().asString().contains("load-1 terminated");
     }
 
-    /** Ends even a thread that is about to tell of it. */
-    private static final class Untellable extends RuntimeException {
+    /** An exception that kills the thread that tries to report it. */
+    private static final class UnprintableException extends RuntimeException {
         private static final long serialVersionUID = 1;
 
         @Override
-        @SuppressWarnings("OverrideThrowableToString") // to tell of it must fail too
+        @SuppressWarnings("OverrideThrowableToString") // reporting it must fail too
         public String toString() {
             throw this;
         }

@@ -16,19 +16,19 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.random.RandomGenerator;
 
 /**
- * A PD or server, and the hardware it runs on as far as that can fail.
+ * A PD or server process together with its fault-injectable hardware.
  *
- * <p>For the torture's thread, except {@link #holdsDamage}.
+ * <p>Confined to the main thread of the run, except for {@link #holdsDamage}.
  */
 final class Machine implements AutoCloseable {
     private final int number;
     private final Node node;
     private final Hardware hardware;
-    private final List<Path> damaged = new CopyOnWriteArrayList<>();
-    private volatile boolean justDamaged; // as damaged, read by the load as well
+    private final List<Path> corruptFiles = new CopyOnWriteArrayList<>();
+    private volatile boolean justCorrupted; // like damaged, also read by workload threads
     private boolean mayEnd;
 
-    /** What can fail; each is there only if a run asks for that. */
+    /** The fault injectors of a machine. Each is present only if the run uses its fault type. */
     record Hardware(
             Optional<SyncWatch> watch,
             Optional<FakeClock> clock,
@@ -36,7 +36,9 @@ final class Machine implements AutoCloseable {
             Optional<SmallDisk> disk) {}
 
     /**
-     * @param number its place in the network, from 0
+     * Creates a machine.
+     *
+     * @param number its index in the test network, from 0
      */
     Machine(int number, Node node, Hardware hardware) {
         this.number = number;
@@ -56,12 +58,12 @@ final class Machine implements AutoCloseable {
         return node.isStarted();
     }
 
-    /** Whether its process is there; it may be paused. */
+    /** Returns whether the process is alive, even if paused. */
     boolean isRunning() {
         return node.isRunning();
     }
 
-    /** Takes away what was not synced; the process must have been killed. */
+    /** Discards data that was not synced. The process must have been killed. */
     LostData losePower(PowerLoss loss, RandomGenerator random) throws IOException {
         return loss.simulate(node.spec().data(), hardware.watch().orElseThrow(), random);
     }
@@ -74,48 +76,48 @@ final class Machine implements AutoCloseable {
         return hardware.diskErrors().orElseThrow();
     }
 
-    /** Servers only. */
+    /** Returns the size-limited disk. Only servers have one. */
     SmallDisk disk() {
         return hardware.disk().orElseThrow();
     }
 
-    /** Until it is whole again it may end by itself: a fault is such that it should. */
+    /** Allows the process to exit by itself until the cluster has recovered. */
     void expectEnd() {
         mayEnd = true;
     }
 
     /**
-     * Until it is whole again, and as long as this file of its data is there, it may refuse to
-     * start, or end: it may be long until it reads what is damaged.
+     * Records that a file was corrupted. While the file exists, the process may fail to start or
+     * exit at any time, because it may read the corrupt bytes much later.
      */
     void damaged(Path file) {
-        damaged.add(file);
-        justDamaged = true;
+        corruptFiles.add(file);
+        justCorrupted = true;
     }
 
     boolean mayEnd() {
         return mayEnd || holdsDamage();
     }
 
-    /** Whether there may be damage that it has not got rid of. */
+    /** Returns whether the machine may still have corrupt files. */
     boolean holdsDamage() {
-        return justDamaged || damaged.stream().anyMatch(Files::exists);
+        return justCorrupted || corruptFiles.stream().anyMatch(Files::exists);
     }
 
-    /** Starts anew without its data. */
+    /** Stops the process and deletes its data. */
     void wipe() {
         node.close();
         node.wipe();
-        damaged.clear(); // new files may have their names
-        justDamaged = false;
+        corruptFiles.clear(); // new files may reuse the names
+        justCorrupted = false;
     }
 
     void isWhole() {
         mayEnd = false;
-        justDamaged = false;
+        justCorrupted = false;
     }
 
-    /** Copies its data to where they stay when its disk goes; it must not run. */
+    /** Copies the data off the temporary disk for later inspection. The process must be stopped. */
     void keepData() {
         hardware.disk().ifPresent(SmallDisk::preserveFiles);
     }

@@ -17,9 +17,11 @@ import java.util.Optional;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** Sets up machines with all that is needed to make them fail in the ways that are asked for. */
+/** Creates machines with the fault injectors that the selected fault types need. */
 final class MachineRoom implements AutoCloseable {
-    /** Small and quick to start, since several clusters share a machine. */
+    /**
+     * JVM options for a small footprint and a fast start, since several clusters may share a host.
+     */
     private static final Map<String, String> ENVIRONMENT =
             Map.of(
                     NodeSpec.JAVA_OPTS,
@@ -29,20 +31,22 @@ final class MachineRoom implements AutoCloseable {
 
     private static final int PORT = 20_160;
 
-    /** A server wants a quarter of a small disk free, and has some 100 MiB of its own. */
+    /** A server reserves a quarter of a small disk and needs about 100 MiB for itself. */
     private static final int DISK_MIB = 512;
 
-    private final Path folder;
+    private final Path directory;
     private final Path logs;
     private final Set<FaultClass> faults;
-    private final @Nullable VirtualNetwork network; // null: all are on this machine's loopback
+    private final @Nullable VirtualNetwork network; // null if all processes use loopback
 
     /**
-     * @param folder for data
-     * @param machines how many there will be
+     * Creates the factory and, for partition faults, the test network.
+     *
+     * @param directory parent of the data directories
+     * @param machines total number of machines
      */
-    MachineRoom(TortureOptions options, Path folder, int machines) {
-        this.folder = folder;
+    MachineRoom(TortureOptions options, Path directory, int machines) {
+        this.directory = directory;
         this.logs = options.report().resolve(Torture.LOGS);
         this.faults = options.faults();
         this.network =
@@ -54,16 +58,16 @@ final class MachineRoom implements AutoCloseable {
     }
 
     /**
-     * A server that is off.
+     * Creates a stopped server.
      *
-     * @param number from 0, each once
-     * @param arguments of {@code flaredb}
+     * @param number unique index, from 0
+     * @param arguments command line for {@code flaredb}
      */
     Machine server(int number, List<String> arguments) throws IOException {
         String name = "server-" + number;
         Optional<SmallDisk> disk =
                 faults.contains(FaultClass.DISK_FULL)
-                        ? Optional.of(SmallDisk.mount(folder.resolve(name), DISK_MIB))
+                        ? Optional.of(SmallDisk.mount(directory.resolve(name), DISK_MIB))
                         : Optional.empty();
         return machine(number, name, arguments, disk);
     }
@@ -71,9 +75,9 @@ final class MachineRoom implements AutoCloseable {
     private Machine machine(
             int number, String name, List<String> arguments, Optional<SmallDisk> disk)
             throws IOException {
-        // Libraries and control files must not be on the disk that fails.
-        Path tools = Files.createDirectories(folder.resolve(name + ".tools"));
-        Path data = disk.map(SmallDisk::mountPoint).orElse(folder).resolve(name);
+        // Keep preload libraries and control files off the disk that fails.
+        Path tools = Files.createDirectories(directory.resolve(name + ".tools"));
+        Path data = disk.map(SmallDisk::mountPoint).orElse(directory).resolve(name);
         Hardware hardware =
                 new Hardware(
                         faults.contains(FaultClass.POWER)
@@ -87,7 +91,7 @@ final class MachineRoom implements AutoCloseable {
                                 : Optional.empty(),
                         disk);
         NodeSpec place = place(number, data).with(ENVIRONMENT);
-        // The one that fails comes before the one that watches what did not.
+        // Preload the error injector first, so that the fsync tracker sees only successful calls.
         place = with(place, hardware.diskErrors().map(DiskErrors::environment));
         place = with(place, hardware.watch().map(SyncWatch::environment));
         place = with(place, hardware.clock().map(FakeClock::environment));
@@ -108,7 +112,7 @@ final class MachineRoom implements AutoCloseable {
 
     VirtualNetwork network() {
         if (network == null) {
-            throw new IllegalStateException("this run has no network of its own");
+            throw new IllegalStateException("this run has no test network");
         }
         return network;
     }

@@ -15,36 +15,36 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class MachineTest {
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private Path file = Path.of("");
 
     @BeforeEach
-    void makeAFile() throws IOException {
+    void createFile() throws IOException {
         file =
                 Files.createFile(
-                        Files.createDirectory(folder.resolve("data")).resolve("000001.sst"));
+                        Files.createDirectory(directory.resolve("data")).resolve("000001.sst"));
     }
 
     @Test
-    void mayEndUntilItHasGotRidOfWhatIsDamaged() throws IOException {
+    void mayExitWhileCorruptFileExists() throws IOException {
         Machine machine = machine();
 
         machine.damaged(file);
         machine.isWhole();
-        assertThat(machine.mayEnd()).as("damage not found yet").isTrue();
+        assertThat(machine.mayEnd()).as("corruption is not detected yet").isTrue();
 
         Files.delete(file);
         assertThat(machine.mayEnd()).isFalse();
     }
 
     @Test
-    void mayNotEndForDamageThatWasWiped() throws IOException {
+    void mayNotExitAfterCorruptDataIsWiped() throws IOException {
         Machine machine = machine();
         machine.damaged(file);
 
         machine.wipe();
-        Files.createFile(file); // a new one has its name
+        Files.createFile(file); // a new file reuses the name
 
         assertThat(machine.mayEnd()).isFalse();
     }
@@ -53,9 +53,9 @@ class MachineTest {
         Node node =
                 new Node(
                         "server",
-                        NodeSpec.local(folder.resolve("data")),
+                        NodeSpec.local(directory.resolve("data")),
                         List.of("server"),
-                        folder.resolve("log"));
+                        directory.resolve("log"));
         return new Machine(
                 0,
                 node,

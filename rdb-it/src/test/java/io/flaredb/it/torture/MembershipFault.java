@@ -7,8 +7,8 @@ import java.util.List;
 import java.util.random.RandomGenerator;
 
 /**
- * Regions get a replica on the server that has none, and at the end another one goes. What fails on
- * the way is put right in the recovery.
+ * Adds replicas on the spare server and removes other replicas when it is healed. {@link Recovery}
+ * completes any change that fails halfway.
  */
 final class MembershipFault implements Fault {
     private long seed;
@@ -27,10 +27,10 @@ final class MembershipFault implements Fault {
                 cluster.operator().cluster().addPeer(region.id(), joining.node().storeId());
                 done++;
             } catch (FlareDbException | java.util.NoSuchElementException e) {
-                // Another fault is in its way.
+                // A concurrent fault prevented the change.
             }
         }
-        return new Deed("%d of %d replicas added".formatted(done, times), done > 0);
+        return new Deed("added %d of %d replicas".formatted(done, times), done > 0);
     }
 
     @Override
@@ -45,7 +45,7 @@ final class MembershipFault implements Fault {
                 }
             }
         } catch (FlareDbException e) {
-            // Likewise; whoever is too many leaves in the recovery.
+            // A concurrent fault prevented the change. Recovery removes the extra replica.
         }
     }
 }

@@ -11,25 +11,25 @@ import java.util.TreeSet;
 import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
 
-/** The network fails between some of the processes; connections that stand notice only silence. */
+/** Drops packets between processes. Open connections are not reset; they time out. */
 final class PartitionFault implements Fault {
     private static final int[] LOSS_PERCENT = {5, 20, 50};
 
-    /** Ways to fail. */
-    private enum Way {
-        /** One server hears nobody and is heard by nobody. */
-        ALONE,
-        /** One server is cut off from the others, but not from clients and PD. */
-        CUT_OFF,
-        /** Two sets of servers, with PD on one side; clients reach both. */
+    /** The shapes of a partition. */
+    private enum Shape {
+        /** One server is isolated from everything. */
+        ISOLATED,
+        /** One server is partitioned from the other servers, but not from clients or the PD. */
+        SERVERS_ONLY,
+        /** The servers form two groups with the PD on one side. Clients reach both. */
         SPLIT,
-        /** One server hears another one no more, which hears it. */
+        /** Packets from one server to another are dropped, in that direction only. */
         ONE_WAY,
-        /** One server hears nobody, and is heard. */
-        DEAF,
-        /** Each server talks only with its neighbours; of three, two don't talk with each other. */
+        /** One server can send to the other servers and the PD, but not receive from them. */
+        INBOUND,
+        /** Each server reaches only its neighbours. With three servers, one link is down. */
         RING,
-        /** Part of the packets are lost. */
+        /** A percentage of the packets is dropped. */
         LOSS
     }
 
@@ -43,29 +43,29 @@ final class PartitionFault implements Fault {
         int first = cluster.anyServer(random).map(Machine::number).orElse(servers.getFirst());
         servers.remove(/* element */ (Integer) first);
         servers.addFirst(first);
-        Way way = Way.values()[random.nextInt(Way.values().length)];
-        String text = cut(network, way, servers, cluster.pd().number(), random);
-        // Whoever is down, or has nothing to tell the others, loses nothing.
+        Shape shape = Shape.values()[random.nextInt(Shape.values().length)];
+        String text = partition(network, shape, servers, cluster.pd().number(), random);
+        // No packets are dropped if the affected servers are stopped or idle.
         return new Deed(
-                way + " " + text,
+                shape + " " + text,
                 Fault.comesTo(() ->
                         servers.stream().anyMatch(server -> network.droppedPackets(server) > 0)));
     }
 
-    private static String cut(
+    private static String partition(
             VirtualNetwork network,
-            Way way,
+            Shape shape,
             List<Integer> servers,
             int pd,
             RandomGenerator random) {
         int first = servers.getFirst();
         Set<Integer> others = Set.copyOf(servers.subList(1, servers.size()));
-        return switch (way) {
-            case ALONE -> {
+        return switch (shape) {
+            case ISOLATED -> {
                 network.isolate(first);
                 yield name(first);
             }
-            case CUT_OFF -> {
+            case SERVERS_ONLY -> {
                 network.partition(Set.of(first), others);
                 yield name(first);
             }
@@ -79,9 +79,9 @@ final class PartitionFault implements Fault {
             }
             case ONE_WAY -> {
                 network.block(servers.get(1), first);
-                yield name(first) + " does not hear " + name(servers.get(1));
+                yield name(first) + " receives nothing from " + name(servers.get(1));
             }
-            case DEAF -> {
+            case INBOUND -> {
                 others.forEach(other -> network.block(other, first));
                 network.block(pd, first);
                 yield name(first);
@@ -96,9 +96,9 @@ final class PartitionFault implements Fault {
             }
             case LOSS -> {
                 int percent = LOSS_PERCENT[random.nextInt(LOSS_PERCENT.length)];
-                List<Integer> hit = random.nextBoolean() ? List.of(first) : servers;
-                hit.forEach(server -> network.setPacketLoss(server, percent));
-                yield percent + "% of " + names(hit);
+                List<Integer> affected = random.nextBoolean() ? List.of(first) : servers;
+                affected.forEach(server -> network.setPacketLoss(server, percent));
+                yield percent + "% of " + names(affected);
             }
         };
     }

@@ -3,7 +3,7 @@ package io.flaredb.it.torture;
 import java.util.List;
 import java.util.random.RandomGenerator;
 
-/** One server, a majority or all stand still for a while and then go on as if nothing was. */
+/** Pauses one server, a majority or all servers with SIGSTOP, and later resumes them. */
 final class PauseFault implements Fault {
     private List<Machine> victims = List.of();
 

@@ -2,14 +2,14 @@ package io.flaredb.it.torture;
 
 import java.util.random.RandomGenerator;
 
-/** The placement driver is killed, or stands still for a while. */
+/** Kills or pauses the PD. */
 final class PdFault implements Fault {
     private boolean paused;
 
     @Override
     public Deed begin(TortureCluster cluster, RandomGenerator random) {
         if (!cluster.pd().isRunning()) {
-            return new Deed("pd is away already", false);
+            return new Deed("pd is already down", false);
         }
         paused = random.nextInt(3) == 0;
         if (paused) {

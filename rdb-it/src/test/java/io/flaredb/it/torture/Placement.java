@@ -6,7 +6,7 @@ import io.flaredb.client.RegionInfo;
 import java.util.List;
 import java.util.Optional;
 
-/** Which servers hold a region, and how an operator changes that. */
+/** Inspects and repairs the placement of replicas, as an operator would. */
 final class Placement {
     private final FlareDb operator;
     private final List<Machine> servers;
@@ -16,12 +16,12 @@ final class Placement {
         this.servers = servers;
     }
 
-    /** All regions in key order. */
+    /** Returns all regions in key order. */
     List<RegionInfo> regions() {
         return operator.cluster().regions();
     }
 
-    /** The first server that runs and holds no replica of a region. */
+    /** Returns the first running server that has no replica of the region. */
     Optional<Machine> without(RegionInfo region) {
         return servers.stream()
                 .filter(Machine::isStarted)
@@ -29,18 +29,20 @@ final class Placement {
                 .findFirst();
     }
 
-    private boolean isThere(long storeId) {
+    private boolean isRunning(long storeId) {
         return servers.stream()
                 .anyMatch(server -> server.isStarted() && server.node().storeId() == storeId);
     }
 
-    /** Brings each region to so many replicas, as far as that goes at present. */
+    /**
+     * Moves each region one step toward the given number of replicas, where that is possible now.
+     */
     void settle(int replicas) {
         for (RegionInfo region : regions()) {
             int peers = region.peerStoreIds().size();
             try {
                 if (peers > replicas) {
-                    operator.cluster().removePeer(region.id(), leastUseful(region));
+                    operator.cluster().removePeer(region.id(), replicaToRemove(region));
                 } else if (peers < replicas) {
                     without(region)
                             .ifPresent(server ->
@@ -48,16 +50,16 @@ final class Placement {
                                             .addPeer(region.id(), server.node().storeId()));
                 }
             } catch (FlareDbException e) {
-                // The caller looks again.
+                // The caller retries.
             }
         }
     }
 
-    /** Of a store that is gone, or else the last one that does not lead. */
-    private long leastUseful(RegionInfo region) {
+    /** Selects the replica to remove: one on a store that is gone, or else the last follower. */
+    private long replicaToRemove(RegionInfo region) {
         List<Long> stores = region.peerStoreIds();
         return stores.stream()
-                .filter(store -> !isThere(store))
+                .filter(store -> !isRunning(store))
                 .findFirst()
                 .orElseGet(() ->
                         stores.reversed().stream()

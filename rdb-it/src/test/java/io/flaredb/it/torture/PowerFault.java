@@ -6,7 +6,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.random.RandomGenerator;
 
-/** Power fails for one server, a majority or all, and now and then for the placement driver too. */
+/** Simulates a power loss on one server, a majority or all servers, and sometimes on the PD. */
 final class PowerFault implements Fault {
     @Override
     public Deed begin(TortureCluster cluster, RandomGenerator random) throws Exception {
@@ -21,7 +21,7 @@ final class PowerFault implements Fault {
             damage = damage.plus(victim.losePower(loss, random));
         }
         String text =
-                "%s power loss of %s: %d bytes of %d files gone"
+                "%s power loss on %s: discarded %d bytes in %d files"
                         .formatted(loss, Victims.names(victims), damage.bytes(), damage.files());
         return new Deed(text, !victims.isEmpty());
     }

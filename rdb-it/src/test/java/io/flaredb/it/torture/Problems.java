@@ -6,45 +6,45 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 
-/** What must not happen and did. Thread-safe. */
+/** Collects the invariant violations and unexpected errors of a run. Thread-safe. */
 final class Problems {
-    /** Kinds, as the summary names them. */
+    /** The kinds of problem. */
     enum Kind {
-        /** Answers of a key that fit no order. */
+        /** A key's history is not linearizable. */
         VIOLATION,
-        /** An acknowledged write that is not there. */
+        /** An acknowledged write is missing. */
         LOST,
-        /** A write that took effect twice. */
+        /** A write was applied twice. */
         DOUBLED,
-        /** A version that stood for two writes of a key. */
+        /** Two writes of a key got the same version. */
         REUSED_VERSION,
-        /** A timestamp that did not grow. */
+        /** A timestamp was repeated or did not increase. */
         REPEATED_TIMESTAMP,
-        /** Replicas of a region that hold different records. */
+        /** The replicas of a region have different checksums. */
         REPLICAS_DIFFER,
-        /** An answer or error that no fault explains. */
+        /** A response or error that no injected fault explains. */
         UNEXPECTED_ERROR,
-        /** A server or PD that ended by itself, though none of its faults asks for that. */
+        /** A server or the PD exited without a fault that explains it. */
         UNEXPECTED_END,
-        /** No recovery in time once all faults were over. */
+        /** The cluster did not recover in time after all faults were healed. */
         NOT_RECOVERED,
-        /** Clients that knew their route stood still because the PD was away. */
+        /** Clients with cached routes made no progress while the PD was unavailable. */
         NEEDED_PD
     }
 
-    /** Enough to understand, and a bound. */
-    private static final int MOST_KEPT_OF_A_KIND = 20;
+    /** Bounds the memory and the size of the report. */
+    private static final int MAX_MESSAGES_PER_KIND = 20;
 
     @GuardedBy("this")
     private final Map<Kind, Integer> counts = new EnumMap<>(Kind.class);
 
     @GuardedBy("this")
-    private final List<String> kept = new ArrayList<>();
+    private final List<String> messages = new ArrayList<>();
 
     synchronized void report(Kind kind, String text) {
         int count = counts.merge(kind, 1, Integer::sum);
-        if (count <= MOST_KEPT_OF_A_KIND) {
-            kept.add(kind + ": " + text);
+        if (count <= MAX_MESSAGES_PER_KIND) {
+            messages.add(kind + ": " + text);
         }
     }
 
@@ -52,7 +52,7 @@ final class Problems {
         return counts.getOrDefault(kind, 0);
     }
 
-    /** Of all kinds together. */
+    /** Returns the number of problems of all kinds. */
     synchronized int count() {
         return counts.values().stream().mapToInt(Integer::intValue).sum();
     }
@@ -61,8 +61,8 @@ final class Problems {
         return counts.isEmpty();
     }
 
-    /** The first of each kind, in the order in which they were found. */
+    /** Returns the first messages of each kind, in the order in which they were reported. */
     synchronized List<String> all() {
-        return List.copyOf(kept);
+        return List.copyOf(messages);
     }
 }

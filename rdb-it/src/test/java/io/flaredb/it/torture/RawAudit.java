@@ -8,20 +8,21 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Looks at what clients were told of one raw key without any search: what the last read finds was
- * written, and no acknowledged write began after that one had returned.
+ * Checks one raw key's history for lost writes, without a search. The final read must return the
+ * result of a write, and no acknowledged write may have started after that write returned.
  */
 final class RawAudit {
     private RawAudit() {}
 
     /**
-     * @param history of one key; the operation that returned last is a read of the recovered
-     *     cluster, after all others
+     * Checks one key.
+     *
+     * @param history the key's operations, ending with a read from the recovered cluster
      */
     static void check(String key, List<Operation<Input, Output>> history, Problems problems) {
         Optional<Output> last = LastRead.of(history);
         if (last.isEmpty()) {
-            problems.report(Kind.NOT_RECOVERED, key + " can't be read");
+            problems.report(Kind.NOT_RECOVERED, key + " could not be read at the end");
             return;
         }
         Optional<String> value =
@@ -35,12 +36,12 @@ final class RawAudit {
         boolean isExplained =
                 (value.isEmpty() && lastAcknowledged < 0)
                         || history.stream()
-                                .filter(each -> leaves(each.input(), value))
+                                .filter(each -> resultsIn(each.input(), value))
                                 .anyMatch(each -> each.returnedAt() >= lastAcknowledged);
         if (!isExplained) {
             problems.report(
                     Kind.LOST,
-                    "%s: a write called at %d was acknowledged, the end is %s"
+                    "%s: a write called at %d was acknowledged, but the final read returned %s"
                             .formatted(key, lastAcknowledged, value));
         }
     }
@@ -53,7 +54,7 @@ final class RawAudit {
         };
     }
 
-    private static boolean leaves(Input input, Optional<String> value) {
+    private static boolean resultsIn(Input input, Optional<String> value) {
         return switch (input) {
             case Input.Get get -> false;
             case Input.Put put -> value.equals(Optional.of(put.value()));

@@ -16,7 +16,7 @@ class RawAuditTest {
     private final Problems problems = new Problems();
 
     @Test
-    void findsNothingWrongWithTheLastWrite() {
+    void acceptsLastWrite() {
         put("a", 1, 2);
         put("b", 3, 4);
         endsWith(Optional.of("b"));
@@ -25,7 +25,7 @@ class RawAuditTest {
     }
 
     @Test
-    void findsNothingWrongWithEitherOfTwoAtOnce() {
+    void acceptsEitherOfTwoConcurrentWrites() {
         put("a", 1, 4);
         put("b", 2, 3);
         endsWith(Optional.of("a"));
@@ -34,7 +34,7 @@ class RawAuditTest {
     }
 
     @Test
-    void findsAWriteThatIsGone() {
+    void detectsLostWrite() {
         put("a", 1, 2);
         put("b", 3, 4);
         endsWith(Optional.of("a"));
@@ -43,7 +43,7 @@ class RawAuditTest {
     }
 
     @Test
-    void findsAKeyThatIsGone() {
+    void detectsLostKey() {
         put("a", 1, 2);
         endsWith(Optional.empty());
 
@@ -51,7 +51,7 @@ class RawAuditTest {
     }
 
     @Test
-    void takesAnOperationOfUnknownOutcomeForAReason() {
+    void acceptsAbsentKeyAfterUnknownDelete() {
         put("a", 1, 2);
         history.add(Operation.unknown(1, "key", 0, new Input.Delete()));
         endsWith(Optional.empty());
@@ -60,7 +60,7 @@ class RawAuditTest {
     }
 
     @Test
-    void findsNothingWrongWithAKeyThatNobodyWrote() {
+    void acceptsKeyThatWasNeverWritten() {
         endsWith(Optional.empty());
 
         assertThat(problems.all()).isEmpty();

@@ -14,7 +14,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.random.RandomGenerator;
 
-/** One thread's operations on raw keys, and what it is told. */
+/** Issues and records the raw operations of one workload thread. */
 final class RawClient {
     private final int number;
     private final RawKv raw;
@@ -25,7 +25,9 @@ final class RawClient {
     private int writes;
 
     /**
-     * @param number of the thread, part of its values: none is written twice
+     * Creates the client of one thread.
+     *
+     * @param number the thread's number, which makes its values unique
      */
     RawClient(
             int number,
@@ -43,19 +45,19 @@ final class RawClient {
     }
 
     void step() {
-        int dice = random.nextInt(100);
-        if (dice < 35) {
+        int choice = random.nextInt(100);
+        if (choice < 35) {
             get(keys.any(random));
-        } else if (dice < 80) {
+        } else if (choice < 80) {
             put(keys.any(random));
-        } else if (dice < 90) {
+        } else if (choice < 90) {
             delete(keys.any(random));
         } else {
             putAll(keys.anyOfOneRegion(random));
         }
     }
 
-    /** Reads a key. */
+    /** Reads a key and records the result. */
     void get(TorturedKey key) {
         Call<Input, Output> call = recorder.call(number, key.name(), new Input.Get());
         Ended<Optional<Bytes>> ended =
@@ -87,18 +89,18 @@ final class RawClient {
                 () -> raw.delete(key.bytes()));
     }
 
-    /** All at once; to the checker these are writes of single keys at the same time. */
-    private void putAll(List<TorturedKey> together) {
+    /** Writes a batch, which the checker sees as concurrent single-key writes. */
+    private void putAll(List<TorturedKey> group) {
         Map<Bytes, Bytes> entries = new LinkedHashMap<>();
         List<Call<Input, Output>> calls =
-                together.stream()
+                group.stream()
                         .map(key -> {
                             String value = nextValue();
                             entries.put(key.bytes(), Bytes.utf8(value));
                             return recorder.call(number, key.name(), new Input.Put(value));
                         })
                         .toList();
-        write(Tally.Kind.RAW_BATCH, together, calls, () -> raw.batchPut(entries));
+        write(Tally.Kind.RAW_BATCH, group, calls, () -> raw.batchPut(entries));
     }
 
     private String nextValue() {
@@ -107,13 +109,13 @@ final class RawClient {
 
     private void write(
             Tally.Kind kind,
-            List<TorturedKey> together,
+            List<TorturedKey> group,
             List<Call<Input, Output>> calls,
             Runnable operation) {
         Ended<Output.Done> ended =
                 attempt.at(
                         kind,
-                        together,
+                        group,
                         calls,
                         () -> {
                             operation.run();
@@ -125,7 +127,7 @@ final class RawClient {
         }
     }
 
-    /** Batches are of one region, so part of one is never written. */
+    /** Every write stays within one region, so a partial result is an error. */
     private static Ended<Output.Done> settled(WriteOutcome resolution) {
         return switch (resolution) {
             case WriteOutcome.Written written -> new Ended.Answered<>(new Output.Done());

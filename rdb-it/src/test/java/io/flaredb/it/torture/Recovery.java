@@ -15,27 +15,27 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.awaitility.core.ConditionTimeoutException;
 
 /**
- * Does what an operator would do once faults are over, and waits until the cluster is whole: every
- * region has all its replicas, which hold the same.
+ * Repairs the cluster as an operator would after the faults are healed, and waits until it is
+ * healthy: every region has all its replicas, and their checksums match.
  */
 final class Recovery {
-    /** A lost server is replaced after 10 s; the rest is for a busy machine. */
+    /** A lost server is replaced after 10 s. The rest allows for a busy machine. */
     private static final Duration DEADLINE = Duration.ofMinutes(4);
 
-    /** What an operator waits for a server that runs on damaged data and does not become whole. */
-    private static final Duration PATIENCE_WITH_DAMAGE = Duration.ofMinutes(1);
+    /** How long a server with corrupt data may delay the recovery before it is wiped. */
+    private static final Duration CORRUPT_SERVER_TIMEOUT = Duration.ofMinutes(1);
 
-    /** What a process says that ends itself rather than to go on after a fault. */
-    private static final String ENDING = "flaredb: fatal error: ";
+    /** Prefix of the message that a process prints when it exits on a fatal error. */
+    private static final String FATAL_ERROR_PREFIX = "flaredb: fatal error: ";
 
-    private static final Duration PATIENCE_WITH_CLIENT = Duration.ofMinutes(1);
+    private static final Duration CLIENT_TIMEOUT = Duration.ofMinutes(1);
 
     private final TortureCluster cluster;
     private final Problems problems;
     private final TimeLine timeLine;
-    private final AtomicReference<List<String>> last = new AtomicReference<>(List.of());
+    private final AtomicReference<List<String>> lastObstacles = new AtomicReference<>(List.of());
 
-    /** The cluster did not come back: there is no point in going on. */
+    /** The cluster did not recover, so the run stops injecting faults. */
     static final class NotRecoveredException extends Exception {
         private static final long serialVersionUID = 1;
 
@@ -50,7 +50,7 @@ final class Recovery {
         this.timeLine = timeLine;
     }
 
-    /** Starts what does not run and waits until the cluster is whole. */
+    /** Starts stopped processes and waits until the cluster is healthy. */
     void awaitWhole() throws NotRecoveredException {
         long fromNanos = timeLine.nanos();
         try {
@@ -62,28 +62,30 @@ final class Recovery {
         } catch (AssertionError e) {
             throw notRecovered(Kind.REPLICAS_DIFFER, String.valueOf(e.getMessage()));
         } catch (ConditionTimeoutException e) {
-            // It may be the start of one process that took too long; then the message names it.
-            throw notRecovered(Kind.NOT_RECOVERED, last.get() + "; " + e.getMessage());
+            // If the start of a process timed out, the message names the process.
+            throw notRecovered(Kind.NOT_RECOVERED, lastObstacles.get() + "; " + e.getMessage());
         }
         cluster.machines().forEach(Machine::isWhole);
-        timeLine.say("whole again after %.1f s".formatted((timeLine.nanos() - fromNanos) / 1e9));
+        timeLine.say("recovered after %.1f s".formatted((timeLine.nanos() - fromNanos) / 1e9));
     }
 
-    /** Whoever met the faults has to get on again: writes each region, and gets a timestamp. */
+    /**
+     * Waits until every client that saw the faults can write to each region and get a timestamp.
+     */
     void awaitClients() {
         for (FlareDb client : cluster.clients()) {
             try {
                 await("a client")
-                        .atMost(PATIENCE_WITH_CLIENT)
+                        .atMost(CLIENT_TIMEOUT)
                         .ignoreExceptionsInstanceOf(FlareDbException.class)
-                        .until(() -> getsOn(client));
+                        .until(() -> makesProgress(client));
             } catch (ConditionTimeoutException e) {
-                problems.report(Kind.NOT_RECOVERED, "a client does not get on: " + e.getMessage());
+                problems.report(Kind.NOT_RECOVERED, "a client did not recover: " + e.getMessage());
             }
         }
     }
 
-    private boolean getsOn(FlareDb client) {
+    private boolean makesProgress(FlareDb client) {
         for (int region = 0; region < cluster.regions(); region++) {
             client.raw().put(Bytes.utf8(KeyRing.keyOf(region, "after")), Bytes.utf8("faults"));
         }
@@ -97,11 +99,11 @@ final class Recovery {
 
     private boolean isWhole(long fromNanos) throws NotRecoveredException {
         noteEnds();
-        if (timeLine.nanos() - fromNanos > PATIENCE_WITH_DAMAGE.toNanos()) {
+        if (timeLine.nanos() - fromNanos > CORRUPT_SERVER_TIMEOUT.toNanos()) {
             cluster.machines().stream()
                     .filter(Machine::holdsDamage)
                     .forEach(machine -> {
-                        timeLine.say(machine + " has damaged data and is not whole: it is wiped");
+                        timeLine.say(machine + " has corrupt data and did not recover; wiping it");
                         machine.wipe();
                     });
         }
@@ -110,10 +112,11 @@ final class Recovery {
         try {
             cluster.placement().settle(cluster.replicas());
         } catch (FlareDbException e) {
-            last.set(List.of(e.toString()));
+            lastObstacles.set(List.of(e.toString()));
             return false;
         }
-        return ReplicaInspector.areConsistent(cluster.operator(), cluster.replicas(), last);
+        return ReplicaInspector.areConsistent(
+                cluster.operator(), cluster.replicas(), lastObstacles);
     }
 
     private void start(List<Machine> machines) throws NotRecoveredException {
@@ -122,14 +125,14 @@ final class Recovery {
         for (Machine machine : down) {
             Optional<ProcessResult> ended = machine.node().awaitReady();
             if (ended.isPresent()) {
-                refused(machine, lastWords(ended.get()));
+                handleFailedStart(machine, exitReason(ended.get()));
             }
         }
     }
 
-    /** Damaged data are for the bin: the other replicas have them. */
-    private void refused(Machine machine, String words) throws NotRecoveredException {
-        String text = machine + " does not start: " + words;
+    /** Wipes a server that fails to start on corrupt data. The other replicas have the data. */
+    private void handleFailedStart(Machine machine, String reason) throws NotRecoveredException {
+        String text = machine + " failed to start: " + reason;
         timeLine.say(text);
         if (!machine.holdsDamage()) {
             throw notRecovered(Kind.NOT_RECOVERED, text);
@@ -137,27 +140,27 @@ final class Recovery {
         machine.wipe();
     }
 
-    /** To be called before processes are ended: one that has ended by itself is a problem. */
+    /** Reports processes that exited unexpectedly. Call this before stopping any process. */
     void noteEnds() {
-        cluster.machines().forEach(this::noteItsEnd);
+        cluster.machines().forEach(this::checkExit);
     }
 
-    private void noteItsEnd(Machine machine) {
+    private void checkExit(Machine machine) {
         machine.node()
                 .pollExit()
                 .ifPresent(finished -> {
-                    String text = machine + " ended by itself: " + lastWords(finished);
+                    String text = machine + " exited: " + exitReason(finished);
                     timeLine.say(text);
-                    if (!machine.mayEnd() || !finished.stderr().contains(ENDING)) {
+                    if (!machine.mayEnd() || !finished.stderr().contains(FATAL_ERROR_PREFIX)) {
                         problems.report(Kind.UNEXPECTED_END, text);
                     }
                 });
     }
 
-    /** The line that tells the reason, if there is one, or else the last. */
-    private static String lastWords(ProcessResult finished) {
+    /** Returns the exit code and the error message, or else the last line of stderr. */
+    private static String exitReason(ProcessResult finished) {
         List<String> lines = finished.stderr().lines().toList();
-        return "exit "
+        return "exit code "
                 + finished.exitCode()
                 + ", "
                 + lines.reversed().stream()

@@ -11,9 +11,9 @@ import java.util.SplittableRandom;
 import java.util.stream.IntStream;
 import org.awaitility.core.ConditionTimeoutException;
 
-/** Injects faults round by round; after each the cluster has to become whole. */
+/** Injects faults in rounds and requires the cluster to recover after each round. */
 final class Scheduler {
-    /** Generous, for a busy machine. */
+    /** Long enough for a busy machine. */
     private static final Duration PROGRESS_WITHOUT_PD = Duration.ofSeconds(30);
 
     private static final int WRITES_WITHOUT_PD = 3;
@@ -40,7 +40,7 @@ final class Scheduler {
         this.problems = problems;
     }
 
-    /** Goes on for so long, and until the last round is over. */
+    /** Runs rounds for the given duration and completes the last one. */
     void run(Duration duration) throws Exception {
         long endNanos = tally.nanos() + duration.toNanos();
         while (tally.nanos() < endNanos) {
@@ -48,54 +48,57 @@ final class Scheduler {
         }
     }
 
-    private record Begun(FaultClass of, Fault fault, long atNanos) {}
+    private record ActiveFault(FaultClass of, Fault fault, long atNanos) {}
 
     private void round(Round round) throws Exception {
         Pacer.sleep(round.calm());
         SplittableRandom random = new SplittableRandom(round.seed());
-        List<Begun> begun = new ArrayList<>();
+        List<ActiveFault> active = new ArrayList<>();
         for (FaultClass of : round.faults()) {
-            if (!begun.isEmpty()) {
+            if (!active.isEmpty()) {
                 Pacer.sleep(round.secondAfter());
             }
-            begun.add(begin(of, random.split()));
+            active.add(begin(of, random.split()));
         }
-        if (!begun.stream().allMatch(each -> each.fault().isMomentary())) {
+        if (!active.stream().allMatch(each -> each.fault().isMomentary())) {
             Pacer.sleep(round.lasting());
         }
         if (round.faults().equals(List.of(FaultClass.PD))) {
             requireProgressWithoutPd();
         }
-        for (Begun each : begun) {
-            unlessItFails(each.of(), "end", () -> each.fault().end(cluster));
+        for (ActiveFault each : active) {
+            runOrReport(each.of(), "heal", () -> each.fault().end(cluster));
             timeLine.lasted(each.of(), each.atNanos());
         }
         recovery.awaitWhole();
     }
 
-    private Begun begin(FaultClass of, SplittableRandom random) {
+    private ActiveFault begin(FaultClass of, SplittableRandom random) {
         long atNanos = tally.nanos();
         Fault fault = of.make();
-        unlessItFails(of, "begin", () -> timeLine.began(of, fault.begin(cluster, random)));
-        return new Begun(of, fault, atNanos);
+        runOrReport(of, "inject", () -> timeLine.began(of, fault.begin(cluster, random)));
+        return new ActiveFault(of, fault, atNanos);
     }
 
-    private interface Act {
+    private interface Action {
         void run() throws Exception;
     }
 
-    /** A fault that can't be begun or ended is a problem; the others end all the same. */
-    private void unlessItFails(FaultClass of, String act, Act step) {
+    /**
+     * Reports a failure to inject or heal a fault as a problem, so that other faults are still
+     * healed.
+     */
+    private void runOrReport(FaultClass of, String verb, Action step) {
         try {
             step.run();
         } catch (Exception e) {
-            String text = "%s did not %s: %s".formatted(of.option(), act, e);
+            String text = "%s failed to %s: %s".formatted(of.option(), verb, e);
             timeLine.say(text);
             problems.report(Problems.Kind.UNEXPECTED_ERROR, text);
         }
     }
 
-    /** Clients that know where regions are led don't need the placement driver. */
+    /** Clients with cached routes must not depend on the PD. */
     private void requireProgressWithoutPd() {
         List<Long> before = acknowledged();
         try {
@@ -108,7 +111,7 @@ final class Scheduler {
         } catch (ConditionTimeoutException e) {
             problems.report(
                     Problems.Kind.NEEDED_PD,
-                    "writes acknowledged by region %s when PD had gone, %s after %d s"
+                    "acknowledged writes per region were %s when the PD went down and %s after %d s"
                             .formatted(before, acknowledged(), PROGRESS_WITHOUT_PD.toSeconds()));
         }
     }

@@ -8,11 +8,11 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.random.RandomGenerator;
 
 /**
- * A server is down while so much is written that the others cut their logs; now and then it comes
- * back without its data, as a new one.
+ * Stops a server and writes until the others have compacted their logs, so that it must catch up
+ * from snapshots. Sometimes the server's data is wiped, and it returns as a new store.
  */
 final class SnapshotFault implements Fault {
-    /** Few, since writes that wait share an entry of the log, and entries are what counts. */
+    /** Low, because concurrent writes share a log entry and compaction counts entries. */
     private static final int IN_FLIGHT = 4;
 
     @Override
@@ -20,10 +20,10 @@ final class SnapshotFault implements Fault {
         boolean wiped = random.nextInt(3) == 0;
         List<Machine> victims = Victims.one(cluster, random);
         if (!cluster.damaged().stream().allMatch(victims::contains)) {
-            wiped = false; // that one may have to be wiped as well, see FlipFault
+            wiped = false; // the corrupt server may need a wipe too; see FlipFault
         }
         victims.forEach(victim -> victim.node().kill());
-        // The log keeps what lies before the last cut but one.
+        // Each compaction retains the entries since the previous one.
         int writes = 3 * TortureCluster.SNAPSHOT_AFTER;
         int missed = 0;
         for (int region = 0; region < cluster.regions(); region++) {
@@ -42,10 +42,10 @@ final class SnapshotFault implements Fault {
     }
 
     /**
-     * Writes one region until a write fails: then another fault keeps it from being written, and to
-     * wait for each write's deadline would take longer than all other faults.
+     * Writes to one region and stops at the first failure. A failure means that a concurrent fault
+     * blocks the region, and waiting for every write to time out would dominate the run.
      *
-     * @return how many were acknowledged
+     * @return the number of acknowledged writes
      */
     private static int write(TortureCluster cluster, int region, int writes)
             throws InterruptedException {

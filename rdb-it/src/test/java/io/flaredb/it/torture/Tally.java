@@ -3,32 +3,35 @@ package io.flaredb.it.torture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicLongArray;
 
-/** Counts operations by kind and end, and when they were acknowledged. Thread-safe. */
+/** Counts operations by type and outcome, and acknowledged operations per second. Thread-safe. */
 final class Tally {
-    /** What clients do. */
+    /** The operation types. */
     enum Kind {
         CAS_PUT,
         CAS_DELETE,
         CAS_GET,
         CAS_BATCH,
+        CAS_OVERWRITE,
+        CAS_DELETE_RANGE,
         RAW_PUT,
         RAW_DELETE,
         RAW_GET,
         RAW_BATCH,
+        RAW_DELETE_RANGE,
         TIMESTAMPS
     }
 
-    /** How that ended. */
+    /** The outcome of an operation. */
     enum End {
-        /** Conflicts too: they are answers. */
+        /** The client received a response. Conflicts count as acknowledged. */
         ACKNOWLEDGED,
         UNKNOWN,
-        /** Surely without effect. */
+        /** The operation definitely had no effect. */
         FAILED
     }
 
-    private static final int SECONDS_OF_A_DAY = 24 * 60 * 60;
-    private static final int MOST_DAYS = 4; // 41,666 minutes at the lowest rate of 10
+    private static final int SECONDS_PER_DAY = 24 * 60 * 60;
+    private static final int MAX_DAYS = 4; // covers the longest run at the minimum rate
 
     private final AtomicLongArray counts =
             new AtomicLongArray(Kind.values().length * End.values().length);
@@ -41,10 +44,10 @@ final class Tally {
 
     Tally(int regions) {
         writesByRegion = new AtomicLongArray(regions);
-        bySecond = new AtomicLongArray(SECONDS_OF_A_DAY * MOST_DAYS);
+        bySecond = new AtomicLongArray(SECONDS_PER_DAY * MAX_DAYS);
     }
 
-    /** An operation on a key has ended. */
+    /** Records a completed key-value operation. */
     void ended(Kind kind, End end, int region) {
         count(kind, end);
         if (end == End.ACKNOWLEDGED) {
@@ -58,7 +61,7 @@ final class Tally {
         }
     }
 
-    /** The same for what belongs to no region, which tells nothing of availability. */
+    /** Records an operation without counting it toward availability. */
     void count(Kind kind, End end) {
         counts.incrementAndGet(index(kind, end));
     }
@@ -71,7 +74,7 @@ final class Tally {
         return counts.get(index(kind, end));
     }
 
-    /** A write's outcome was unknown and has been found out. */
+    /** Records that an unknown outcome was resolved. */
     void resolved() {
         resolved.incrementAndGet();
     }
@@ -80,7 +83,7 @@ final class Tally {
         return resolved.get();
     }
 
-    /** Of all kinds that have keys. */
+    /** Returns the number of key-value operations with this outcome. */
     long of(End end) {
         long sum = 0;
         for (Kind kind : Kind.values()) {
@@ -93,22 +96,25 @@ final class Tally {
         return of(End.ACKNOWLEDGED) + of(End.UNKNOWN) + of(End.FAILED);
     }
 
-    /** Reads do not count: they may go on where writes stand still. */
+    /**
+     * Returns the acknowledged writes of a region. Reads are excluded, because they can succeed
+     * while writes are blocked.
+     */
     long writesAcknowledgedIn(int region) {
         return writesByRegion.get(region);
     }
 
-    /** Since the start. */
+    /** Returns the time since the start of the run. */
     long nanos() {
         return System.nanoTime() - startNanos;
     }
 
-    /** Longest time without an acknowledged operation of any client. */
+    /** Returns the longest interval in which no client had an operation acknowledged. */
     long longestGapMillis() {
         return longestGapNanos.get() / 1_000_000;
     }
 
-    /** Acknowledged operations of each second so far. */
+    /** Returns the number of acknowledged operations in each second so far. */
     long[] perSecond() {
         long[] seconds = new long[(int) (nanos() / 1_000_000_000L)];
         for (int i = 0; i < seconds.length; i++) {

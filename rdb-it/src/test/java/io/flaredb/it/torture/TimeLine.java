@@ -6,12 +6,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
 
-/** What was done to the cluster and when. For the torture's thread. */
+/** Records the faults and events of a run. Confined to the main thread of the run. */
 final class TimeLine {
     /**
-     * A fault from its begin to its end.
+     * The interval in which a fault was active.
      *
-     * @param fromNanos since the start of the load
+     * @param fromNanos injection time, relative to the start of the workload
      */
     record Span(FaultClass fault, long fromNanos, long toNanos) {}
 
@@ -24,20 +24,20 @@ final class TimeLine {
         this.clock = clock;
     }
 
-    /** Notes and prints a line. */
-    @SuppressWarnings("SystemOut") // the run's record, for the person who started it
+    /** Records and prints an event. */
+    @SuppressWarnings("SystemOut") // progress output
     void say(String text) {
         String line = "%7.1f s  %s".formatted(clock.nanos() / 1e9, text);
         lines.add(line);
         System.out.println("torture: " + line);
     }
 
-    /** Notes a fault; it counts if it took effect. */
-    void began(FaultClass fault, Fault.Deed deed) {
-        if (deed.tookEffect()) {
+    /** Records an injection, and counts it if it took effect. */
+    void began(FaultClass fault, Fault.Deed injection) {
+        if (injection.tookEffect()) {
             counts.merge(fault, 1, Integer::sum);
         }
-        say(fault.option() + ": " + deed.text());
+        say(fault.option() + ": " + injection.text());
     }
 
     void lasted(FaultClass fault, long fromNanos) {
@@ -56,12 +56,12 @@ final class TimeLine {
         return spans;
     }
 
-    /** Faults that took effect. */
+    /** Returns the number of faults of each type that took effect. */
     Map<FaultClass, Integer> counts() {
         return counts;
     }
 
-    /** Like {@code kill:3,pause:2}. */
+    /** Returns the counts in the form {@code kill:3,pause:2}. */
     String summary() {
         return counts.entrySet().stream()
                 .map(each -> each.getKey().option() + ":" + each.getValue())

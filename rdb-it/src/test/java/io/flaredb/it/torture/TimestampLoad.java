@@ -14,20 +14,20 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Clients that take timestamps, a few at a time. Each must be above all that any of them had before
- * it was asked for, and none may come twice.
+ * Requests small ranges of timestamps from several clients. Every timestamp must be unique and
+ * greater than all timestamps that any client received before the request.
  */
 final class TimestampLoad {
-    private static final int MOST_AT_ONCE = 100;
+    private static final int MAX_COUNT = 100;
     private static final double PER_SECOND = 25;
 
     private final Tally tally;
     private final Problems problems;
     private final AtomicLong highest = new AtomicLong();
-    private final Queue<TimestampRange> given = new ConcurrentLinkedQueue<>();
+    private final Queue<TimestampRange> issued = new ConcurrentLinkedQueue<>();
     private final LoadThreads threads;
 
-    /** Starts a thread for each client. */
+    /** Starts one thread per client. */
     TimestampLoad(List<FlareDb> clients, long seed, Tally tally, Problems problems) {
         this.tally = tally;
         this.problems = problems;
@@ -35,39 +35,39 @@ final class TimestampLoad {
         SplittableRandom random = new SplittableRandom(seed);
         for (FlareDb client : clients) {
             SplittableRandom own = random.split();
-            threads.add("timestamps", PER_SECOND, () -> take(client, own.nextInt(1, MOST_AT_ONCE)));
+            threads.add("timestamps", PER_SECOND, () -> request(client, own.nextInt(1, MAX_COUNT)));
         }
     }
 
-    private void take(FlareDb client, int count) {
+    private void request(FlareDb client, int count) {
         long before = highest.get();
         try {
             TimestampRange range = client.tso().next(count);
-            highest.accumulateAndGet(range.last(), Math::max); // 46 bits of time: below 2^63
-            given.add(range);
+            highest.accumulateAndGet(range.last(), Math::max); // timestamps stay below 2^63
+            issued.add(range);
             tally.count(Tally.Kind.TIMESTAMPS, End.ACKNOWLEDGED);
             if (range.first() <= before) {
-                repeated(range + " was given after " + before);
+                reportViolation(range + " was issued after " + before);
             }
-        } catch (UnavailableException e) { // a timestamp that is not given breaks no promise
+        } catch (UnavailableException e) { // a failed request violates no guarantee
             tally.count(Tally.Kind.TIMESTAMPS, End.FAILED);
         } catch (CorruptionException e) {
-            repeated(e.getMessage());
+            reportViolation(e.getMessage());
         }
     }
 
-    private void repeated(String text) {
+    private void reportViolation(String text) {
         problems.report(Problems.Kind.REPEATED_TIMESTAMP, text);
     }
 
-    /** Ends the threads, then compares each timestamp with every other one. */
+    /** Stops the threads and checks that no two ranges overlap. */
     void end() throws InterruptedException {
         threads.end();
-        List<TimestampRange> sorted = new ArrayList<>(given);
+        List<TimestampRange> sorted = new ArrayList<>(issued);
         sorted.sort(Comparator.comparingLong(TimestampRange::first));
         for (int i = 1; i < sorted.size(); i++) {
             if (sorted.get(i).first() <= sorted.get(i - 1).last()) {
-                repeated(sorted.get(i - 1) + " overlaps " + sorted.get(i));
+                reportViolation(sorted.get(i - 1) + " overlaps " + sorted.get(i));
             }
         }
     }

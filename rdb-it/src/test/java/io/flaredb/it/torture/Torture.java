@@ -20,48 +20,49 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * The command behind {@code scripts/torture.sh}. Exit codes: 0 all verdicts hold, 1 not, 2 the
- * options are wrong, 3 there is no verdict: the run could not be set up, or its end not be written
- * down, 4 nothing wrong was found but keys are undecided.
+ * Runs a torture test; the entry point of {@code scripts/torture.sh}.
+ *
+ * <p>Exit codes: 0 if all checks pass, 1 if one fails, 2 for invalid options, 3 if the run could
+ * not be set up or reported, and 4 if no violation was found but some keys are undecided.
  */
 public final class Torture {
-    private static final int ALL_HOLD = 0;
-    private static final int NOT_ALL_HOLD = 1;
-    private static final int WRONG_OPTION = 2;
+    private static final int PASSED = 0;
+    private static final int FAILED = 1;
+    private static final int INVALID_OPTION = 2;
     static final int NO_VERDICT = 3;
     private static final int UNDECIDED = 4;
 
-    /** Some give up before an election is over, some after. */
+    /** Client timeouts, some shorter and some longer than an election. */
     private static final List<Duration> TIMEOUTS =
             List.of(Duration.ofSeconds(5), Duration.ofSeconds(2), Duration.ofSeconds(10));
 
-    /** Each key of a region that is gone takes as long. */
-    private static final Duration TIMEOUT_WHERE_LOST = Duration.ofMillis(500);
+    /** Short, because the final read waits this long for each key of an unavailable region. */
+    private static final Duration UNRECOVERED_READ_TIMEOUT = Duration.ofMillis(500);
 
-    private static final Duration BALLAST_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration STATIC_READ_TIMEOUT = Duration.ofSeconds(5);
 
     /**
-     * Before the load and after it, while no fault is at work: a busy machine may stand still for
-     * many seconds, and what fails then tells nothing of FlareDB.
+     * Timeout before and after the workload, when no fault is active. It is long because a busy
+     * machine can stall for many seconds.
      */
-    private static final Duration PATIENCE = Duration.ofMinutes(1);
+    private static final Duration LONG_TIMEOUT = Duration.ofMinutes(1);
 
-    /** Below the report's folder: what each process told. */
+    /** Subdirectory of the report directory that holds the process logs. */
     static final String LOGS = "logs";
 
-    /** What a run writes into the report's folder, and what into that of the logs. */
+    /** The files that a run writes to the report directory. */
     static final Pattern RESULT =
-            Pattern.compile("report\\.md|availability\\.png|r\\d+-[cw]\\d+\\.history");
+            Pattern.compile("report\\.md|availability\\.png|r\\d+-[cw]\\d+-\\d\\.history");
 
     private static final Pattern LOG = Pattern.compile("(pd|server-\\d+)\\.log");
 
     private static final int TIMESTAMP_CLIENTS = 3;
-    private static final Duration SHORTEST_CHECK = Duration.ofMinutes(1);
+    private static final Duration MIN_CHECK_TIME = Duration.ofMinutes(1);
 
     private Torture() {}
 
     /**
-     * Runs one torture, and exits with the verdict.
+     * Runs one torture test and exits with the verdict.
      *
      * @param args see {@link TortureOptions#parse}
      */
@@ -69,122 +70,134 @@ public final class Torture {
         System.exit(command(List.of(args)));
     }
 
-    @SuppressWarnings("SystemOut") // it is a command
+    @SuppressWarnings("SystemOut") // command-line tool
     private static int command(List<String> args) {
         TortureOptions options;
         try {
             options = TortureOptions.parse(args);
         } catch (IllegalArgumentException e) {
             System.err.println("torture: " + e.getMessage());
-            return WRONG_OPTION;
+            return INVALID_OPTION;
         }
         try {
             return run(options, Files.createTempDirectory("flaredb-torture"));
         } catch (IOException e) {
-            System.err.println("torture: there is no place for data folders: " + e);
+            System.err.println("torture: cannot create a temporary directory: " + e);
             return NO_VERDICT;
         }
     }
 
     /**
-     * One run and what there is to say about it.
+     * Runs one torture test and prints its summary.
      *
-     * @param folder for data folders, empty; deleted if all verdicts hold
+     * @param directory an empty parent for the data directories; deleted if all checks pass
      * @return the exit code
      */
-    @SuppressWarnings("SystemOut") // as above
-    static int run(TortureOptions options, Path folder) {
+    @SuppressWarnings("SystemOut") // command-line tool
+    static int run(TortureOptions options, Path directory) {
         TortureReport report;
         try {
-            report = torture(options, folder);
+            report = torture(options, directory);
         } catch (Exception | Error e) {
             System.getLogger(Torture.class.getName()).log(Level.ERROR, "the run failed", e);
-            System.out.println("torture: data folders are kept in " + folder);
+            System.out.println("torture: data directories are kept in " + directory);
             System.out.println("torture: no verdict: " + e);
             return NO_VERDICT;
         }
-        boolean isFine = report.outcome() == Outcome.HOLDS;
-        if (!isFine) {
-            System.out.println("torture: data folders are kept in " + folder);
+        boolean passed = report.outcome() == Outcome.HOLDS;
+        if (!passed) {
+            System.out.println("torture: data directories are kept in " + directory);
         }
         System.out.println("torture: report in " + options.report());
         System.out.println(report.summary());
-        if (isFine) {
+        if (passed) {
             try {
-                delete(folder);
+                delete(directory);
             } catch (IOException e) {
-                System.err.println("torture: not all of " + folder + " could be deleted: " + e);
+                System.err.println("torture: cannot delete " + directory + " completely: " + e);
             }
         }
         return switch (report.outcome()) {
-            case HOLDS -> ALL_HOLD;
-            case BROKEN -> NOT_ALL_HOLD;
+            case HOLDS -> PASSED;
+            case BROKEN -> FAILED;
             case UNDECIDED -> UNDECIDED;
         };
     }
 
     /**
-     * One run; the report is written already.
+     * Runs one torture test and writes its report.
      *
-     * @param folder for data folders, empty
+     * @param directory an empty parent for the data directories
      */
-    private static TortureReport torture(TortureOptions options, Path folder) throws Exception {
+    private static TortureReport torture(TortureOptions options, Path directory) throws Exception {
         Path logs = options.report().resolve(LOGS);
         Files.createDirectories(logs);
         deleteEarlier(options.report(), RESULT);
         deleteEarlier(logs, LOG);
         Problems problems = new Problems();
-        try (TortureCluster cluster = new TortureCluster(options, folder)) {
+        try (TortureCluster cluster = new TortureCluster(options, directory)) {
             cluster.start();
             Tally tally = new Tally(options.regions());
             TimeLine timeLine = new TimeLine(tally);
             timeLine.say("seed=" + options.seed() + " options=" + options);
             Recovery recovery = new Recovery(cluster, problems, timeLine);
             recovery.awaitWhole();
-            FlareDb patient = cluster.client(PATIENCE);
-            Ballast.write(patient, options.regions());
-            Predicate<CorruptionException> damage = cluster::isOfDamaged;
-            Ballast ballast =
-                    new Ballast(cluster.client(BALLAST_TIMEOUT), options, tally, problems, damage);
+            FlareDb longTimeoutClient = cluster.client(LONG_TIMEOUT);
+            Ballast.write(longTimeoutClient, options.regions());
+            Predicate<CorruptionException> isInjectedCorruption = cluster::isOfDamaged;
+            Ballast staticData =
+                    new Ballast(
+                            cluster.client(STATIC_READ_TIMEOUT),
+                            options,
+                            tally,
+                            problems,
+                            isInjectedCorruption);
             Workload workload =
-                    new Workload(options, clients(cluster, options), tally, problems, damage);
+                    new Workload(
+                            options,
+                            clients(cluster, options),
+                            tally,
+                            problems,
+                            isInjectedCorruption);
             TimestampLoad timestamps =
                     new TimestampLoad(timestampClients(cluster), options.seed(), tally, problems);
             FaultPlan plan = new FaultPlan(options.seed(), options.faults());
             Scheduler scheduler = new Scheduler(cluster, plan, recovery, tally, timeLine, problems);
-            boolean isLost = false;
+            boolean unrecovered = false;
             try {
                 scheduler.run(options.duration());
             } catch (NotRecoveredException e) {
-                isLost = true;
-                timeLine.say("given up: " + e.getMessage());
-            } catch (Exception e) { // the verdicts on what was done so far are wanted all the same
-                timeLine.say("faults ended early: " + e);
-                problems.report(Problems.Kind.UNEXPECTED_ERROR, "faults ended early: " + e);
+                unrecovered = true;
+                timeLine.say("aborted: " + e.getMessage());
+            } catch (Exception e) { // still check the history recorded so far
+                timeLine.say("fault injection stopped early: " + e);
+                problems.report(
+                        Problems.Kind.UNEXPECTED_ERROR, "fault injection stopped early: " + e);
             }
             timestamps.end();
             workload.end();
-            ballast.end();
-            timeLine.say("load ended");
-            if (!isLost) {
+            staticData.end();
+            timeLine.say("workload stopped");
+            if (!unrecovered) {
                 try {
                     recovery.awaitWhole();
                     recovery.awaitClients();
                 } catch (NotRecoveredException e) {
-                    isLost = true;
-                    timeLine.say("given up: " + e.getMessage());
+                    unrecovered = true;
+                    timeLine.say("aborted: " + e.getMessage());
                 }
             }
-            FlareDb reader = isLost ? cluster.client(TIMEOUT_WHERE_LOST) : patient;
+            FlareDb reader =
+                    unrecovered ? cluster.client(UNRECOVERED_READ_TIMEOUT) : longTimeoutClient;
             workload.readAll(reader);
-            ballast.readAll(reader);
+            staticData.readAll(reader);
             recovery.noteEnds();
             cluster.stop();
-            Duration most = options.duration().dividedBy(2);
+            Duration checkTime = options.duration().dividedBy(2);
             Verdicts verdicts =
                     Verdicts.of(
                             workload,
-                            most.compareTo(SHORTEST_CHECK) < 0 ? SHORTEST_CHECK : most,
+                            checkTime.compareTo(MIN_CHECK_TIME) < 0 ? MIN_CHECK_TIME : checkTime,
                             problems,
                             options.report());
             timeLine.say("histories checked");
@@ -204,9 +217,9 @@ public final class Torture {
         }
     }
 
-    /** What an earlier run has left; whatever else is in the folder is not ours. */
-    static void deleteEarlier(Path folder, Pattern names) throws IOException {
-        try (Stream<Path> files = Files.list(folder)) {
+    /** Deletes the files of an earlier run and leaves other files alone. */
+    static void deleteEarlier(Path directory, Pattern names) throws IOException {
+        try (Stream<Path> files = Files.list(directory)) {
             for (Path file : files.toList()) {
                 if (names.matcher(file.getFileName().toString()).matches()) {
                     Files.delete(file);
@@ -215,7 +228,7 @@ public final class Torture {
         }
     }
 
-    /** As the servers tell. */
+    /** Counts the snapshot installs in the server logs. */
     private static long installations(Path report) throws IOException {
         long found = 0;
         try (Stream<Path> logs = Files.list(report.resolve(LOGS))) {
@@ -246,9 +259,9 @@ public final class Torture {
         return clients;
     }
 
-    private static void delete(Path folder) throws IOException {
+    private static void delete(Path directory) throws IOException {
         Files.walkFileTree(
-                folder,
+                directory,
                 new SimpleFileVisitor<>() {
                     @Override
                     public FileVisitResult visitFile(Path file, BasicFileAttributes attributes)

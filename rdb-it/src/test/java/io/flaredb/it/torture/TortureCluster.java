@@ -16,58 +16,58 @@ import java.util.Optional;
 import java.util.random.RandomGenerator;
 
 /**
- * The cluster under torture: a PD and servers, each a process, and clients of it.
+ * The cluster under test: a PD process, server processes, and their clients.
  *
- * <p>For the torture's thread.
+ * <p>Confined to the main thread of the run, except where noted.
  */
 final class TortureCluster implements AutoCloseable {
-    /** Entries after which a log is cut: few, so that whole regions are sent often. */
+    /** Log entries between compactions. The value is low, so that snapshots are sent often. */
     static final int SNAPSHOT_AFTER = 500;
 
-    /** Without one, gets and swaps come from RocksDB. */
-    private static final List<String> RECORD_CACHES = List.of("0", "1MiB");
+    /** Row cache sizes. Every second server has no row cache, so its reads reach RocksDB. */
+    private static final List<String> ROW_CACHE_SIZES = List.of("0", "1MiB");
 
-    private final MachineRoom room;
+    private final MachineRoom factory;
     private final Machine pd;
     private final List<Machine> servers = new ArrayList<>();
     private final List<FlareDb> clients = new ArrayList<>();
     private final FlareDb operator;
     private final int regions;
     private final int replicas;
-    private boolean isDataWanted = true;
+    private boolean keepData = true;
 
-    /** Makes the machines; {@link #start} starts them. */
-    TortureCluster(TortureOptions options, Path folder) throws IOException {
+    /** Creates the machines without starting them. */
+    TortureCluster(TortureOptions options, Path directory) throws IOException {
         regions = options.regions();
         replicas = options.servers();
-        // Who is to hold regions that move has none at first.
+        // Membership faults need a spare server.
         int servers =
                 options.servers() + (options.faults().contains(FaultClass.MEMBERSHIP) ? 1 : 0);
-        room = new MachineRoom(options, folder, servers + 1);
-        pd = room.pd(servers);
+        factory = new MachineRoom(options, directory, servers + 1);
+        pd = factory.pd(servers);
         List<String> arguments = new ArrayList<>();
         arguments.addAll(
                 List.of("server", "--block-cache-size=1MiB", "--pd", pd.node().spec().address()));
-        arguments.add("--write-buffer-size=64KiB"); // so that there are many tables, soon compacted
+        arguments.add("--write-buffer-size=64KiB"); // produces many SST files and compactions
         arguments.add("--initial-replicas=" + replicas);
         arguments.add("--read-mode=" + options.reads());
         arguments.add("--snapshot-count=" + SNAPSHOT_AFTER);
-        arguments.add("--session-ttl=30s"); // so that clients that were idle are forgotten
+        arguments.add("--session-ttl=30s"); // makes idle sessions expire
         if (regions > 1) {
             arguments.add("--initial-regions=" + String.join(",", KeyRing.splits(regions)));
         }
         for (int i = 0; i < servers; i++) {
             List<String> own = new ArrayList<>(arguments);
-            own.add("--row-cache-size=" + RECORD_CACHES.get(i % RECORD_CACHES.size()));
-            this.servers.add(room.server(i, own));
+            own.add("--row-cache-size=" + ROW_CACHE_SIZES.get(i % ROW_CACHE_SIZES.size()));
+            this.servers.add(factory.server(i, own));
         }
         operator = client(Duration.ofSeconds(5));
     }
 
-    /** Starts PD and servers and waits until they serve. */
+    /** Starts the PD and the servers, and waits until they are ready. */
     void start() {
         start(List.of(pd));
-        start(servers.subList(0, replicas)); // which get the first regions
+        start(servers.subList(0, replicas)); // these get the bootstrap regions
         start(servers.subList(replicas, servers.size()));
     }
 
@@ -89,7 +89,7 @@ final class TortureCluster implements AutoCloseable {
         return servers;
     }
 
-    /** PD first: servers need it when they start. */
+    /** Returns all machines in start order, with the PD first. */
     List<Machine> machines() {
         List<Machine> machines = new ArrayList<>();
         machines.add(pd);
@@ -97,31 +97,31 @@ final class TortureCluster implements AutoCloseable {
         return machines;
     }
 
-    /** What joins the machines; only there if it is to fail. */
+    /** Returns the test network, which exists only if partition faults are enabled. */
     VirtualNetwork network() {
-        return room.network();
+        return factory.network();
     }
 
     int regions() {
         return regions;
     }
 
-    /** Of each region, while no fault is at work. */
+    /** Returns the number of replicas of each region while no fault is active. */
     int replicas() {
         return replicas;
     }
 
-    /** A client for what an operator does. */
+    /** Returns the client for administrative operations. */
     FlareDb operator() {
         return operator;
     }
 
-    /** The server that holds damaged data, if one does; callable from any thread. */
+    /** Returns the server that has corrupt data, if any. Thread-safe. */
     Optional<Machine> damaged() {
         return servers.stream().filter(Machine::holdsDamage).findFirst();
     }
 
-    /** Whether the failure was told by a server that holds damaged data; for any thread. */
+    /** Returns whether the error came from the server that has corrupt data. Thread-safe. */
     boolean isOfDamaged(CorruptionException failure) {
         return damaged().stream()
                 .anyMatch(each ->
@@ -133,12 +133,12 @@ final class TortureCluster implements AutoCloseable {
         return new Placement(operator, servers);
     }
 
-    /** All that were made: those of the load, too. */
+    /** Returns all clients, including those of the workload. */
     List<FlareDb> clients() {
         return clients;
     }
 
-    /** A new client, closed with the cluster. */
+    /** Creates a client that is closed with the cluster. */
     FlareDb client(Duration timeout) {
         FlareDb client =
                 FlareDb.connect(
@@ -148,9 +148,9 @@ final class TortureCluster implements AutoCloseable {
     }
 
     /**
-     * A server that runs; now and then the one that leads some region.
+     * Selects a running server, with a bias toward region leaders.
      *
-     * @return empty: none runs
+     * @return empty if no server is running
      */
     Optional<Machine> anyServer(RandomGenerator random) {
         boolean leading = random.nextBoolean();
@@ -176,29 +176,29 @@ final class TortureCluster implements AutoCloseable {
                     .filter(Machine::isRunning)
                     .filter(server -> info.leaderStoreId().orElse(0) == server.node().storeId())
                     .findFirst();
-        } catch (FlareDbException pdIsAway) {
+        } catch (FlareDbException pdUnavailable) {
             return Optional.empty();
         }
     }
 
-    /** Closes the clients and ends all processes; then all that these told is in the logs. */
+    /** Closes the clients and stops all processes, after which their logs are complete. */
     void stop() {
         clients.forEach(FlareDb::close);
         machines().forEach(machine -> machine.node().close());
     }
 
-    /** Nobody will look at the data: {@link #close} need not keep those on disks that go. */
+    /** Lets {@link #close} discard the data on temporary disks. */
     void forgetData() {
-        isDataWanted = false;
+        keepData = false;
     }
 
     @Override
     public void close() {
         stop();
-        if (isDataWanted) {
+        if (keepData) {
             servers.forEach(Machine::keepData);
         }
         machines().forEach(Machine::close);
-        room.close();
+        factory.close();
     }
 }

@@ -18,21 +18,21 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Isolated;
 
 /**
- * A minute of torture, with about half of the faults that this machine can do, others in each
- * build; {@code scripts/torture.sh} is the long form. The report is in {@code target/torture}.
+ * Runs the torture test for one minute with a new seed, which covers about half of the fault types.
+ * The report goes to {@code target/torture}. Use {@code scripts/torture.sh} for longer runs.
  */
-@Isolated("it is about a cluster that is short of much, but not of processors")
+@Isolated("the faults must not be confused with CPU starvation")
 class TortureIT {
     private static final long SEED = Long.getLong("flaredb.it.seed", System.currentTimeMillis());
 
-    /** A minute, start, a recovery that takes its time, checks; on a busy machine. */
+    /** Allows for the start, a slow recovery and the checks on a busy machine. */
     private static final Duration DEADLINE = Duration.ofMinutes(15);
 
     @Test
-    void everyVerdictHolds() {
+    void passesAllChecks() {
         List<String> command = new ArrayList<>();
         if (FaultClass.PARTITION.missing().isEmpty()) {
-            command.addAll(VirtualNetwork.launcher()); // what it cuts, mounts and starts is its own
+            command.addAll(VirtualNetwork.launcher()); // confines its network, mounts and processes
         }
         command.addAll(
                 List.of(
@@ -47,21 +47,23 @@ class TortureIT {
                         "--seed",
                         Long.toString(SEED),
                         "--reads",
-                        "lease", // all other tests of clusters ask the others
+                        "lease", // all other cluster tests use ReadIndex
                         "--faults",
                         faults(),
                         "--report",
                         Path.of("target/torture").toAbsolutePath().toString()));
         try (FlareProcess torture = FlareProcess.start(command, Map.of())) {
-            await("end of the torture").atMost(DEADLINE).until(() -> !torture.isAlive());
+            await("end of the torture run").atMost(DEADLINE).until(() -> !torture.isAlive());
             ProcessResult finished = torture.awaitExit();
-            say(finished.stdout());
+            print(finished.stdout());
             assertThat(finished.exitCode()).as(finished.toString()).isZero();
             assertThat(finished.stdout()).contains("violations=0 lost=0 doubled=0");
         }
     }
 
-    /** What is missing is left out, or where all has to be there ends the run. */
+    /**
+     * Strict mode names every fault, so that the run fails if the machine lacks support for one.
+     */
     private static String faults() {
         return Boolean.getBoolean("flaredb.it.strict")
                 ? Stream.of(FaultClass.values())
@@ -70,8 +72,8 @@ class TortureIT {
                 : "all";
     }
 
-    @SuppressWarnings("SystemOut") // the run's record
-    private static void say(String lines) {
+    @SuppressWarnings("SystemOut") // keeps the run's output in the test log
+    private static void print(String lines) {
         System.out.println(lines);
     }
 }

@@ -9,16 +9,16 @@ import java.util.Set;
 import java.util.SplittableRandom;
 
 /**
- * What a run is to do.
+ * The options of a torture run.
  *
- * @param seed decides faults and operations, as far as threads allow
- * @param duration of load and faults; start, last recovery and checks come on top
- * @param servers 3 to 5, which is how many replicas regions have
+ * @param seed determines the faults and each thread's operations, but not their interleaving
+ * @param duration length of the workload, excluding start, final recovery and checks
+ * @param servers 3 to 5; also the number of replicas per region
  * @param regions 1 to 9
- * @param clients each with connections of its own, 1 to 16
- * @param rate operations per second of all clients together, at most
- * @param reads what servers are to do before they answer a read, as their option has it
- * @param report a folder, made if absent
+ * @param clients 1 to 16, each with its own connections
+ * @param rate maximum operations per second of all clients together
+ * @param reads the servers' read mode
+ * @param report directory for the report; created if it does not exist
  */
 record TortureOptions(
         long seed,
@@ -30,8 +30,8 @@ record TortureOptions(
         int rate,
         String reads,
         Path report) {
-    /** All calls are in memory, some 300 bytes each, and the heap has a GiB. */
-    private static final long MOST_OPERATIONS = 2_500_000;
+    /** The history stays in a 1 GiB heap, at about 300 bytes per call. */
+    private static final long MAX_OPERATIONS = 2_500_000;
 
     private static final List<String> READS = List.of("read-index", "lease");
 
@@ -40,31 +40,32 @@ record TortureOptions(
         check("regions", regions, 1, 9);
         check("clients", clients, 1, 16);
         check("rate", rate, 10, 20_000);
-        check("minutes", duration.toMinutes(), 1, MOST_OPERATIONS / 60 / rate);
+        check("minutes", duration.toMinutes(), 1, MAX_OPERATIONS / 60 / rate);
         if (!READS.contains(reads)) {
             throw new IllegalArgumentException(
-                    "reads is %s: allowed are %s".formatted(reads, READS));
+                    "read mode is %s; it must be one of %s".formatted(reads, READS));
         }
         faults = Set.copyOf(faults);
     }
 
-    private static void check(String name, long value, long least, long most) {
-        if (value < least || value > most) {
+    private static void check(String name, long value, long min, long max) {
+        if (value < min || value > max) {
             throw new IllegalArgumentException(
-                    "%s is %d: allowed are %d to %d".formatted(name, value, least, most));
+                    "%s is %d; it must be between %d and %d".formatted(name, value, min, max));
         }
     }
 
     /**
-     * Reads {@code --name value} pairs.
+     * Parses {@code --name value} pairs.
      *
-     * @throws IllegalArgumentException with a line for a person
+     * @throws IllegalArgumentException if an option is unknown or invalid
      */
     static TortureOptions parse(List<String> arguments) {
         Map<String, String> values = new HashMap<>();
         for (int i = 0; i < arguments.size(); i += 2) {
             if (!arguments.get(i).startsWith("--") || i + 1 == arguments.size()) {
-                throw new IllegalArgumentException("an option and its value: " + arguments.get(i));
+                throw new IllegalArgumentException(
+                        "expected an option followed by its value, got: " + arguments.get(i));
             }
             values.put(arguments.get(i).substring(2), arguments.get(i + 1));
         }
@@ -72,12 +73,12 @@ record TortureOptions(
         TortureOptions options =
                 new TortureOptions(
                         seed,
-                        Duration.ofMinutes(smallNumber(values, "minutes", "6")),
+                        Duration.ofMinutes(intValue(values, "minutes", "6")),
                         FaultClass.parse(values.getOrDefault("faults", "all")),
-                        smallNumber(values, "servers", "3"),
-                        smallNumber(values, "regions", "4"),
-                        smallNumber(values, "clients", "4"),
-                        smallNumber(values, "rate", "400"),
+                        intValue(values, "servers", "3"),
+                        intValue(values, "regions", "4"),
+                        intValue(values, "clients", "4"),
+                        intValue(values, "rate", "400"),
                         values.getOrDefault(
                                 "reads",
                                 READS.get(new SplittableRandom(seed).nextInt(READS.size()))),
@@ -93,18 +94,18 @@ record TortureOptions(
         return options;
     }
 
-    private static int smallNumber(Map<String, String> values, String name, String otherwise) {
-        long number = number(values, name, otherwise);
+    private static int intValue(Map<String, String> values, String name, String defaultValue) {
+        long number = number(values, name, defaultValue);
         check(name, number, 0, Integer.MAX_VALUE);
         return (int) number;
     }
 
-    private static long number(Map<String, String> values, String name, String otherwise) {
-        String text = values.getOrDefault(name, otherwise);
+    private static long number(Map<String, String> values, String name, String defaultValue) {
+        String text = values.getOrDefault(name, defaultValue);
         try {
             return Long.parseLong(text);
         } catch (NumberFormatException e) {
-            throw new IllegalArgumentException("--" + name + " needs a number, not " + text, e);
+            throw new IllegalArgumentException("--" + name + " must be a number, got: " + text, e);
         }
     }
 }

@@ -10,32 +10,32 @@ import org.junit.jupiter.api.Test;
 
 class TortureOptionsTest {
     @Test
-    void drawHowReadsAreAnsweredFromTheSeed() {
+    void derivesReadModeFromSeed() {
         assertThat(reads(1)).isEqualTo(reads(1));
         assertThat(IntStream.range(0, 20).mapToObj(TortureOptionsTest::reads))
                 .contains("read-index", "lease");
     }
 
     @Test
-    void takeTheWordOfWhoSaysHowReadsAreAnswered() {
+    void usesExplicitReadMode() {
         for (String reads : List.of("read-index", "lease")) {
             assertThat(parse("--seed", "1", "--reads", reads).reads()).isEqualTo(reads);
         }
-        refuses("read-index", "--reads", "stale");
+        assertRejected("read-index", "--reads", "stale");
     }
 
     @Test
-    void refuseMoreThanMemoryHolds() {
-        refuses("allowed are 1 to 2", "--rate", "20000", "--minutes", "3");
-        refuses("minutes", "--minutes", "200000000000000000");
-        refuses("servers", "--servers", "4294967299"); // as an int it would be 3
+    void rejectsRunsThatExceedMemory() {
+        assertRejected("between 1 and 2", "--rate", "20000", "--minutes", "3");
+        assertRejected("minutes", "--minutes", "200000000000000000");
+        assertRejected("servers", "--servers", "4294967299"); // would be 3 if truncated to an int
     }
 
     private static String reads(long seed) {
         return parse("--seed", Long.toString(seed)).reads();
     }
 
-    private static void refuses(String message, String... arguments) {
+    private static void assertRejected(String message, String... arguments) {
         assertThatThrownBy(() -> parse(arguments))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining(message);

@@ -9,9 +9,9 @@ import java.util.List;
 import java.util.Locale;
 
 /**
- * What came of a run.
+ * The result of a torture run.
  *
- * @param installations how often a replica got a whole region from another server
+ * @param installations number of snapshots that replicas installed
  */
 record TortureReport(
         TortureOptions options,
@@ -20,13 +20,13 @@ record TortureReport(
         Problems problems,
         Verdicts verdicts,
         long installations) {
-    /** What all verdicts come to. */
+    /** The overall verdict. */
     enum Outcome {
-        /** All hold. */
+        /** All checks passed. */
         HOLDS,
-        /** One at least does not hold. */
+        /** At least one check failed. */
         BROKEN,
-        /** Nothing wrong was found, but keys took the checker too long. */
+        /** No violation was found, but the checker timed out on some keys. */
         UNDECIDED;
 
         @Override
@@ -42,11 +42,11 @@ record TortureReport(
         return verdicts.undecided().isEmpty() ? Outcome.HOLDS : Outcome.UNDECIDED;
     }
 
-    /** One line, to be searched for. */
+    /** Returns a one-line summary that scripts can search for. */
     String summary() {
         return ("torture: seed=%d minutes=%d tried=%d acknowledged=%d unknown=%d failed=%d"
                         + " resolved=%d"
-                        + " timestamps=%d faults=%s installations=%d keys=%d violations=%d lost=%d doubled=%d"
+                        + " timestamps=%d faults=%s snapshots=%d keys=%d range-deletes=%d violations=%d lost=%d doubled=%d"
                         + " reused-versions=%d repeated-timestamps=%d undecided=%d replicas=%s"
                         + " needed-pd=%d unexpected=%d longest-gap-ms=%d verdict=%s")
                 .formatted(
@@ -61,6 +61,7 @@ record TortureReport(
                         timeLine.summary(),
                         installations,
                         verdicts.keys(),
+                        rangeDeletes(),
                         problems.count(Kind.VIOLATION),
                         problems.count(Kind.LOST),
                         problems.count(Kind.DOUBLED),
@@ -74,23 +75,28 @@ record TortureReport(
                         outcome());
     }
 
+    private long rangeDeletes() {
+        return tally.of(Tally.Kind.RAW_DELETE_RANGE, End.ACKNOWLEDGED)
+                + tally.of(Tally.Kind.CAS_DELETE_RANGE, End.ACKNOWLEDGED);
+    }
+
     private String replicas() {
         if (problems.count(Kind.REPLICAS_DIFFER) > 0) {
             return "different";
         }
-        return problems.count(Kind.NOT_RECOVERED) > 0 ? "not-whole" : "equal";
+        return problems.count(Kind.NOT_RECOVERED) > 0 ? "not-recovered" : "equal";
     }
 
     /** Writes {@code report.md} and {@code availability.png}. */
     void write() throws IOException {
         List<String> lines = new ArrayList<>();
-        lines.add("# Torture, seed " + options.seed());
+        lines.add("# Torture run, seed " + options.seed());
         lines.add("");
         lines.add(
                 switch (outcome()) {
-                    case HOLDS -> "All verdicts hold.";
-                    case BROKEN -> "**Not all verdicts hold.**";
-                    case UNDECIDED -> "**Undecided:** some keys took the checker too long.";
+                    case HOLDS -> "All checks passed.";
+                    case BROKEN -> "**At least one check failed.**";
+                    case UNDECIDED -> "**Undecided:** the checker timed out on some keys.";
                 });
         lines.add("");
         lines.add("`" + summary() + "`");
@@ -100,7 +106,7 @@ record TortureReport(
         operations(lines);
         faults(lines);
         verdicts(lines);
-        lines.add("## Time line");
+        lines.add("## Timeline");
         lines.add("");
         lines.add("```");
         lines.addAll(timeLine.lines());
@@ -130,8 +136,8 @@ record TortureReport(
         }
         lines.add("");
         lines.add(
-                "Writes of unknown outcome that were resolved, and count as what they turned out to"
-                        + " be: %d.".formatted(tally.resolvedSoFar()));
+                "Unknown outcomes that were resolved and are counted under their result: %d."
+                        .formatted(tally.resolvedSoFar()));
         lines.add("");
         lines.add(
                 "Longest time without an acknowledged operation: %d ms."
@@ -142,9 +148,9 @@ record TortureReport(
     private void faults(List<String> lines) {
         lines.add("## Faults");
         lines.add("");
-        lines.add("Whole regions were sent to replicas %d times.".formatted(installations));
+        lines.add("Snapshots installed: %d.".formatted(installations));
         lines.add("");
-        lines.add("| class | injected |");
+        lines.add("| fault | injected |");
         lines.add("|---|---|");
         timeLine.counts()
                 .forEach((fault, count) ->
@@ -155,7 +161,7 @@ record TortureReport(
     private void verdicts(List<String> lines) {
         lines.add("## Verdicts");
         lines.add("");
-        lines.add("| what must not be | found |");
+        lines.add("| problem | count |");
         lines.add("|---|---|");
         for (Kind kind : Kind.values()) {
             lines.add("| %s | %d |".formatted(kind, problems.count(kind)));

@@ -11,28 +11,33 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class TortureTest {
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void aRunThatCannotBeSetUpHasNoVerdict() throws IOException {
-        Path file = Files.createFile(folder.resolve("file"));
+    void reportsNoVerdictIfSetupFails() throws IOException {
+        Path file = Files.createFile(directory.resolve("file"));
 
         TortureOptions options =
                 TortureOptions.parse(List.of("--report", file.resolve("report").toString()));
 
-        assertThat(Torture.run(options, folder)).isEqualTo(Torture.NO_VERDICT);
+        assertThat(Torture.run(options, directory)).isEqualTo(Torture.NO_VERDICT);
     }
 
     @Test
     void deletesResultsOfAnEarlierRunAndNothingElse() throws IOException {
         for (String name :
-                List.of("report.md", "availability.png", "r0-c12.history", "my.history", "notes")) {
-            Files.createFile(folder.resolve(name));
+                List.of(
+                        "report.md",
+                        "availability.png",
+                        "r0-c12-1.history",
+                        "my.history",
+                        "notes")) {
+            Files.createFile(directory.resolve(name));
         }
 
-        Torture.deleteEarlier(folder, Torture.RESULT);
+        Torture.deleteEarlier(directory, Torture.RESULT);
 
-        try (Stream<Path> left = Files.list(folder)) {
+        try (Stream<Path> left = Files.list(directory)) {
             assertThat(left.map(file -> file.getFileName().toString()))
                     .containsExactlyInAnyOrder("my.history", "notes");
         }

@@ -4,20 +4,20 @@ import io.flaredb.bytes.Bytes;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.random.RandomGenerator;
 
-/** A key under load, until its history is long enough. Thread-safe. */
+/** A key of the workload, used until its history reaches a size limit. Thread-safe. */
 final class TorturedKey {
-    /** Checking takes longer than in proportion. */
-    private static final int MOST_CALLS = 1_500;
+    /** The checking time grows faster than the length of a history. */
+    private static final int MAX_CALLS = 1_500;
 
-    /** Each of them may have taken effect at any later time, which the checker has to try. */
-    private static final int MOST_UNKNOWN = 12;
+    /** The checker must try each unknown outcome at every later point. */
+    private static final int MAX_UNKNOWN = 12;
 
     private final String name;
     private final int region;
     private final AtomicInteger calls = new AtomicInteger();
     private final AtomicInteger unknown = new AtomicInteger();
 
-    /** The version that some client saw last: a guess that is right more often than not. */
+    /** The version that a client observed last, which is usually the current one. */
     private volatile long version;
 
     TorturedKey(String name, int region) {
@@ -46,10 +46,10 @@ final class TorturedKey {
     }
 
     boolean isWornOut() {
-        return calls.get() >= MOST_CALLS || unknown.get() >= MOST_UNKNOWN;
+        return calls.get() >= MAX_CALLS || unknown.get() >= MAX_UNKNOWN;
     }
 
-    /** What a client may expect: mostly right, sometimes outdated, sometimes that it is absent. */
+    /** Returns an expected version that is usually current, and sometimes stale or 0. */
     long guessedVersion(RandomGenerator random) {
         long seen = version;
         return switch (random.nextInt(12)) {

@@ -6,14 +6,15 @@ import java.util.List;
 import java.util.random.RandomGenerator;
 
 /**
- * Leaders are moved, several in a row. Not harmful by itself: only what goes on beside it may be.
+ * Transfers the leadership of several regions in a row. This is harmless unless it coincides with
+ * another fault.
  */
 final class TransferFault implements Fault {
-    private static final int MOST = 6;
+    private static final int MAX_TRANSFERS = 6;
 
     @Override
     public Deed begin(TortureCluster cluster, RandomGenerator random) {
-        int times = random.nextInt(1, MOST);
+        int times = random.nextInt(1, MAX_TRANSFERS);
         int done = 0;
         for (int i = 0; i < times; i++) {
             int region = random.nextInt(cluster.regions());
@@ -30,10 +31,10 @@ final class TransferFault implements Fault {
                     done++;
                 }
             } catch (FlareDbException e) {
-                // Another fault is in its way, or the peer is behind: the region keeps its leader.
+                // A concurrent fault or a lagging peer prevented the transfer.
             }
         }
-        return new Deed("%d of %d leaders moved".formatted(done, times), done > 0);
+        return new Deed("transferred %d of %d leaders".formatted(done, times), done > 0);
     }
 
     @Override

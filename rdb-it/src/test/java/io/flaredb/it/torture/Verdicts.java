@@ -21,27 +21,27 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * What the histories of all keys tell.
+ * The result of checking the histories of all keys.
  *
- * @param undecided keys that took the checker too long, twice
+ * @param undecided keys on which the checker timed out twice
  */
 record Verdicts(int keys, int operations, Set<String> undecided) {
     private static final long CHECKER_BYTES = 256L << 20;
 
-    /** A look at one key's history that needs no search. */
+    /** A check of one key's history that needs no search. */
     interface Audit<I, O> {
         void check(String key, List<Operation<I, O>> history, Problems problems);
     }
 
     /**
-     * Checks all histories, tells of problems, and keeps the histories of keys that have any.
+     * Checks all histories, reports problems, and saves the histories of the affected keys.
      *
-     * @param most time for the search, and as much again for keys that it leaves undecided
-     * @param report where to keep them
+     * @param timeout time limit of the search; undecided keys get the same time again
+     * @param report directory for the saved histories
      */
-    static Verdicts of(Workload workload, Duration most, Problems problems, Path report)
+    static Verdicts of(Workload workload, Duration timeout, Problems problems, Path report)
             throws IOException {
-        Limits limits = new Limits(most.dividedBy(2), CHECKER_BYTES);
+        Limits limits = new Limits(timeout.dividedBy(2), CHECKER_BYTES);
         Verdicts cas =
                 check(
                         new VersionedRegister(),
@@ -68,10 +68,10 @@ record Verdicts(int keys, int operations, Set<String> undecided) {
     }
 
     /**
-     * Checks the histories of one kind of keys.
+     * Checks the histories of one key space.
      *
-     * @param limits of the search
-     * @param again of a second one, of the keys that the first leaves undecided
+     * @param limits limits of the first search
+     * @param retryLimits limits of a second search over the keys that remain undecided
      */
     static <S, I, O> Verdicts check(
             Model<S, I, O> model,
@@ -79,9 +79,9 @@ record Verdicts(int keys, int operations, Set<String> undecided) {
             List<Operation<I, O>> history,
             Audit<I, O> audit,
             Limits limits,
-            Limits again,
+            Limits retryLimits,
             Problems problems,
-            Path folder)
+            Path directory)
             throws IOException {
         Map<String, List<Operation<I, O>>> byKey =
                 history.stream()
@@ -98,9 +98,9 @@ record Verdicts(int keys, int operations, Set<String> undecided) {
         });
         Report first = new Linearizability<>(model, limits).check(history);
         Set<String> open = undecided(first);
-        // Few, if any: each has much more time than it had among all.
+        // Few keys remain, so each gets much more time than in the first search.
         Report second =
-                new Linearizability<>(model, again)
+                new Linearizability<>(model, retryLimits)
                         .check(history.stream().filter(it -> open.contains(it.key())).toList());
         Stream.of(first, second)
                 .flatMap(report -> report.violations().stream())
@@ -112,7 +112,7 @@ record Verdicts(int keys, int operations, Set<String> undecided) {
         toKeep.addAll(undecided);
         for (String key : toKeep) {
             String name = key.replace('/', '-') + ".history";
-            file.write(folder.resolve(name), byKey.getOrDefault(key, List.of()));
+            file.write(directory.resolve(name), byKey.getOrDefault(key, List.of()));
         }
         return new Verdicts(byKey.size(), history.size(), undecided);
     }

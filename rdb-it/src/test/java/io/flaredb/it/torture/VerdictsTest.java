@@ -19,26 +19,26 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class VerdictsTest {
-    /** Enough for the checker to look at the clock. */
+    /** Enough operations for the checker to test its timeout. */
     private static final int MANY = 5_000;
 
     private static final Limits NO_TIME = new Limits(Duration.ZERO, 1 << 30);
 
     private final Problems problems = new Problems();
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @Test
-    void looksOnceMoreAtAKeyThatTookTooLong() throws IOException {
-        Verdicts verdicts = check(rightHistory(), Limits.DEFAULT);
+    void retriesKeyThatTimedOut() throws IOException {
+        Verdicts verdicts = check(validHistory(), Limits.DEFAULT);
 
         assertThat(verdicts.undecided()).isEmpty();
         assertThat(outcome(verdicts)).isEqualTo(Outcome.HOLDS);
     }
 
     @Test
-    void findsAViolationAtTheSecondLook() throws IOException {
-        List<Operation<Input, Output>> history = rightHistory();
+    void findsViolationOnRetry() throws IOException {
+        List<Operation<Input, Output>> history = validHistory();
         history.add(read(MANY, "never written"));
 
         assertThat(outcome(check(history, Limits.DEFAULT))).isEqualTo(Outcome.BROKEN);
@@ -46,15 +46,15 @@ class VerdictsTest {
     }
 
     @Test
-    void oneKeyThatStaysUndecidedIsNoPass() throws IOException {
-        Verdicts verdicts = check(rightHistory(), NO_TIME);
+    void doesNotPassWithAnUndecidedKey() throws IOException {
+        Verdicts verdicts = check(validHistory(), NO_TIME);
 
         assertThat(verdicts.undecided()).containsExactly("k");
         Verdicts amongMany = new Verdicts(1_000, MANY, verdicts.undecided());
         assertThat(outcome(amongMany)).isEqualTo(Outcome.UNDECIDED);
     }
 
-    private Verdicts check(List<Operation<Input, Output>> history, Limits again)
+    private Verdicts check(List<Operation<Input, Output>> history, Limits retryLimits)
             throws IOException {
         return Verdicts.check(
                 new RawRegister(),
@@ -62,12 +62,12 @@ class VerdictsTest {
                 history,
                 (key, operations, _) -> {},
                 NO_TIME,
-                again,
+                retryLimits,
                 problems,
-                folder);
+                directory);
     }
 
-    private static List<Operation<Input, Output>> rightHistory() {
+    private static List<Operation<Input, Output>> validHistory() {
         List<Operation<Input, Output>> history = new ArrayList<>();
         history.add(Operation.returned(0, "k", 0, 1, new Input.Put("a"), new Output.Done()));
         for (int i = 1; i < MANY; i++) {

@@ -7,31 +7,31 @@ import java.util.Random;
 import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
 
-/** Who is hit by a fault: mostly one server, sometimes a majority or all. */
+/** Selects the servers that a fault affects: usually one, sometimes a majority or all. */
 final class Victims {
     private Victims() {}
 
-    /** At most as many as still run; empty: none does. */
+    /** Selects among the running servers; the result is empty if none is running. */
     static List<Machine> pick(TortureCluster cluster, RandomGenerator random) {
-        int dice = random.nextInt(10);
+        int choice = random.nextInt(10);
         int all = cluster.servers().size();
-        if (dice < 6) {
+        if (choice < 6) {
             return one(cluster, random);
         }
         List<Machine> running =
                 new ArrayList<>(cluster.servers().stream().filter(Machine::isRunning).toList());
         Collections.shuffle(running, new Random(random.nextLong()));
-        return running.subList(0, Math.min(running.size(), dice < 8 ? all / 2 + 1 : all));
+        return running.subList(0, Math.min(running.size(), choice < 8 ? all / 2 + 1 : all));
     }
 
-    /** One that runs, if any does. */
+    /** Selects one running server, if there is one. */
     static List<Machine> one(TortureCluster cluster, RandomGenerator random) {
         return cluster.anyServer(random).map(List::of).orElse(List.of());
     }
 
     static String names(List<Machine> machines) {
         return machines.isEmpty()
-                ? "nobody, none runs"
+                ? "no server (none is running)"
                 : machines.stream().map(Machine::toString).collect(Collectors.joining(" and "));
     }
 }

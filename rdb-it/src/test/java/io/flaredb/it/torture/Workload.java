@@ -10,11 +10,11 @@ import java.util.SplittableRandom;
 import java.util.function.Predicate;
 
 /**
- * Threads of several clients that read and write keys of all regions and record what they were
- * told. They are ended by {@link #end}; after {@link #readAll} the histories are whole.
+ * Client threads that read and write keys in all regions and record their histories. {@link #end}
+ * stops the threads, and {@link #readAll} completes the histories.
  */
 final class Workload {
-    private static final int THREADS_OF_A_CLIENT = 4;
+    private static final int THREADS_PER_CLIENT = 4;
     static final int READER_AT_THE_END = 1_000;
 
     private final Recorder<VersionedRegister.Input, VersionedRegister.Output> casRecorder;
@@ -24,14 +24,14 @@ final class Workload {
     private final Attempt attempt;
     private final LoadThreads threads;
 
-    /** Starts the threads: half of each client's write versioned keys, half raw ones. */
+    /** Starts the threads. Half of each client's threads use CAS keys and the others raw keys. */
     Workload(
             TortureOptions options,
             List<FlareDb> clients,
             Tally tally,
             Problems problems,
-            Predicate<CorruptionException> damage) {
-        // Batches count for each of their keys, and the end reads every key once more.
+            Predicate<CorruptionException> isInjectedCorruption) {
+        // A batch is recorded once per key, and every key is read once more at the end.
         int capacity = (int) (options.rate() * (options.duration().toSeconds() + 600) * 2);
         casRecorder = new Recorder<>(capacity);
         rawRecorder = new Recorder<>(capacity);
@@ -41,14 +41,14 @@ final class Workload {
                 options.faults().contains(FaultClass.DISK_FULL)
                         || options.faults().contains(FaultClass.IO_ERROR)
                         || options.faults().contains(FaultClass.FLIP);
-        attempt = new Attempt(tally, problems, damage, disksFail);
+        attempt = new Attempt(tally, problems, isInjectedCorruption, disksFail);
         threads = new LoadThreads(problems);
         SplittableRandom random = new SplittableRandom(options.seed());
-        double rate = options.rate() / (double) (clients.size() * THREADS_OF_A_CLIENT);
-        for (int i = 0; i < clients.size() * THREADS_OF_A_CLIENT; i++) {
-            FlareDb db = clients.get(i / THREADS_OF_A_CLIENT);
+        double rate = options.rate() / (double) (clients.size() * THREADS_PER_CLIENT);
+        for (int i = 0; i < clients.size() * THREADS_PER_CLIENT; i++) {
+            FlareDb db = clients.get(i / THREADS_PER_CLIENT);
             Runnable step = i % 2 == 0 ? cas(i, db, random)::step : raw(i, db, random)::step;
-            threads.add("load-" + i, rate, () -> unlessFull(step));
+            threads.add("load-" + i, rate, () -> runUnlessFull(step));
         }
     }
 
@@ -60,21 +60,21 @@ final class Workload {
         return new RawClient(number, db.raw(), rawKeys, rawRecorder, attempt, random.split());
     }
 
-    private void unlessFull(Runnable step) {
+    private void runUnlessFull(Runnable step) {
         if (!casRecorder.isFull() && !rawRecorder.isFull()) {
             step.run();
         }
     }
 
-    /** Ends the threads. */
+    /** Stops the threads. */
     void end() throws InterruptedException {
         threads.end();
     }
 
     /**
-     * Reads every key once more: what was acknowledged must be there.
+     * Reads every key once more, so that the checks detect lost writes.
      *
-     * @param reader of a cluster that has recovered
+     * @param reader a client of the recovered cluster
      */
     void readAll(FlareDb reader) {
         SplittableRandom unused = new SplittableRandom();

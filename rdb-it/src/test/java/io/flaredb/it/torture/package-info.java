@@ -1,11 +1,8 @@
 /**
- * Tortures a whole cluster: load from several clients, faults one after another and two at a time,
- * and verdicts from what the clients were told. {@link io.flaredb.it.torture.Torture} is the
- * command.
+ * The torture test: a workload from several clients, randomized faults, and checks of the recorded
+ * histories. {@link io.flaredb.it.torture.Torture} is the entry point.
  *
- * <p>The thread that calls it owns the cluster and injects the faults; load and timestamps have
- * threads of their own, which share {@link io.flaredb.it.torture.Tally} and {@link
- * io.flaredb.it.torture.Problems}.
+ * <p>The main thread owns the cluster and injects the faults. The workload runs on its own threads.
  */
 @NullMarked
 package io.flaredb.it.torture;
