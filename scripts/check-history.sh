@@ -57,4 +57,4 @@ fi
 flock -s 9
 
 exec "$java_home/bin/java" -Xmx1g -cp "rdb-it/target/test-classes:$(cat $classpath)" \
-    io.flaredb.it.history.CheckHistory "$timeout" ${files[@]+"${files[@]}"}
+    io.flaredb.it.history.file.CheckHistory "$timeout" ${files[@]+"${files[@]}"}

@@ -4,7 +4,7 @@
 # then checked for consistency. This is the long version of TortureIT; see docs/torture.md.
 #
 #   scripts/torture.sh [--seed N] [--minutes M] [--faults all|NAME,NAME,..] [--servers N]
-#                      [--regions N] [--clients N] [--rate N] [--reads MODE] [--report DIR]
+#                      [--regions N] [--clients N] [--rate N] [--read-mode MODE] [--report DIR]
 #
 #   --seed N         random seed; pass the seed printed by an earlier run to repeat its faults
 #                    and operations
@@ -15,7 +15,7 @@
 #   --clients N      number of clients, each with its own connections and four threads: 1 to 16
 #                    (default 4)
 #   --rate N         maximum total operations per second: 10 to 20000 (default 400)
-#   --reads MODE     the servers' read mode: read-index or lease (default: derived from the seed)
+#   --read-mode MODE     the servers' read mode: read-index or lease (default: derived from the seed)
 #   --report DIR     directory for report.md, availability.png and logs (default torture-SEED)
 #
 # Prints each fault and a final summary line. Several runs can execute concurrently.
@@ -61,8 +61,8 @@ while [ $# -gt 0 ]; do
             done
             shift 2
             ;;
-        --reads)
-            [[ ${2-} =~ ^(read-index|lease)$ ]] || usage_error "--reads must be read-index or lease"
+        --read-mode)
+            [[ ${2-} =~ ^(read-index|lease)$ ]] || usage_error "--read-mode must be read-index or lease"
             reads=$2
             shift 2
             ;;
@@ -98,7 +98,7 @@ run=("$java_home/bin/java"
     -cp "rdb-it/target/test-classes:$(cat $classpath)" io.flaredb.it.torture.Torture
     --seed "$seed" --minutes "$minutes" --faults "$faults" --servers "$servers"
     --regions "$regions" --clients "$clients" --rate "$rate" --report "$report"
-    ${reads:+--reads "$reads"})
+    ${reads:+--read-mode "$reads"})
 # Use private PID, mount and network namespaces, so that a killed run leaves nothing behind.
 network_setup=()
 isolate=(unshare --mount --pid --fork --kill-child --mount-proc)

@@ -1,6 +1,7 @@
 package io.flaredb.it.torture;
 
-import io.flaredb.it.torture.TimeLine.Span;
+import io.flaredb.it.torture.Timeline.Span;
+import io.flaredb.it.torture.nemesis.FaultType;
 import java.awt.BasicStroke;
 import java.awt.Color;
 import java.awt.Font;
@@ -25,7 +26,7 @@ final class AvailabilityPlot {
 
     private final long[] perSecond;
     private final List<Span> spans;
-    private final List<FaultClass> classes;
+    private final List<FaultType> classes;
     private final long most;
 
     AvailabilityPlot(long[] perSecond, List<Span> spans) {
@@ -84,7 +85,7 @@ final class AvailabilityPlot {
 
     private void legend(Graphics2D graphics) {
         int y = TOP + HEIGHT + BELOW;
-        for (FaultClass each : classes) {
+        for (FaultType each : classes) {
             graphics.setColor(shade(each));
             graphics.fillRect(LEFT, y, 30, LEGEND_LINE - 4);
             graphics.setColor(Color.BLACK);
@@ -94,8 +95,8 @@ final class AvailabilityPlot {
     }
 
     /** See-through, so that two at a time show. */
-    private static Color shade(FaultClass fault) {
-        float hue = fault.ordinal() / (float) FaultClass.values().length;
+    private static Color shade(FaultType fault) {
+        float hue = fault.ordinal() / (float) FaultType.values().length;
         Color full = Color.getHSBColor(hue, 0.8f, 0.9f);
         return new Color(full.getRed(), full.getGreen(), full.getBlue(), 110);
     }

@@ -7,7 +7,11 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.it.cluster.ReplicaInspector;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
-import io.flaredb.it.torture.Problems.Kind;
+import io.flaredb.it.torture.cluster.Machine;
+import io.flaredb.it.torture.cluster.TortureCluster;
+import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.verdict.ProblemLog.Kind;
+import io.flaredb.it.torture.workload.KeyPool;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -31,8 +35,8 @@ final class Recovery {
     private static final Duration CLIENT_TIMEOUT = Duration.ofMinutes(1);
 
     private final TortureCluster cluster;
-    private final Problems problems;
-    private final TimeLine timeLine;
+    private final ProblemLog problems;
+    private final Timeline timeline;
     private final AtomicReference<List<String>> lastObstacles = new AtomicReference<>(List.of());
 
     /** The cluster did not recover, so the run stops injecting faults. */
@@ -44,29 +48,29 @@ final class Recovery {
         }
     }
 
-    Recovery(TortureCluster cluster, Problems problems, TimeLine timeLine) {
+    Recovery(TortureCluster cluster, ProblemLog problems, Timeline timeline) {
         this.cluster = cluster;
         this.problems = problems;
-        this.timeLine = timeLine;
+        this.timeline = timeline;
     }
 
     /** Starts stopped processes and waits until the cluster is healthy. */
-    void awaitWhole() throws NotRecoveredException {
-        long fromNanos = timeLine.nanos();
+    void awaitHealthy() throws NotRecoveredException {
+        long fromNanos = timeline.nanos();
         try {
             await("the cluster")
                     .pollInSameThread()
                     .atMost(DEADLINE)
                     .pollInterval(Duration.ofMillis(200))
-                    .until(() -> isWhole(fromNanos));
+                    .until(() -> isHealthy(fromNanos));
         } catch (AssertionError e) {
             throw notRecovered(Kind.REPLICAS_DIFFER, String.valueOf(e.getMessage()));
         } catch (ConditionTimeoutException e) {
             // If the start of a process timed out, the message names the process.
             throw notRecovered(Kind.NOT_RECOVERED, lastObstacles.get() + "; " + e.getMessage());
         }
-        cluster.machines().forEach(Machine::isWhole);
-        timeLine.say("recovered after %.1f s".formatted((timeLine.nanos() - fromNanos) / 1e9));
+        cluster.machines().forEach(Machine::markRecovered);
+        timeline.log("recovered after %.1f s".formatted((timeline.nanos() - fromNanos) / 1e9));
     }
 
     /**
@@ -87,7 +91,7 @@ final class Recovery {
 
     private boolean makesProgress(FlareDb client) {
         for (int region = 0; region < cluster.regions(); region++) {
-            client.raw().put(Bytes.utf8(KeyRing.keyOf(region, "after")), Bytes.utf8("faults"));
+            client.raw().put(Bytes.utf8(KeyPool.keyOf(region, "after")), Bytes.utf8("faults"));
         }
         return client.tso().next() != 0;
     }
@@ -97,20 +101,20 @@ final class Recovery {
         return new NotRecoveredException(text);
     }
 
-    private boolean isWhole(long fromNanos) throws NotRecoveredException {
-        noteEnds();
-        if (timeLine.nanos() - fromNanos > CORRUPT_SERVER_TIMEOUT.toNanos()) {
+    private boolean isHealthy(long fromNanos) throws NotRecoveredException {
+        checkExits();
+        if (timeline.nanos() - fromNanos > CORRUPT_SERVER_TIMEOUT.toNanos()) {
             cluster.machines().stream()
-                    .filter(Machine::holdsDamage)
+                    .filter(Machine::hasCorruptData)
                     .forEach(machine -> {
-                        timeLine.say(machine + " has corrupt data and did not recover; wiping it");
+                        timeline.log(machine + " has corrupt data and did not recover; wiping it");
                         machine.wipe();
                     });
         }
         start(List.of(cluster.pd()));
         start(cluster.servers());
         try {
-            cluster.placement().settle(cluster.replicas());
+            cluster.placement().repair(cluster.replicas());
         } catch (FlareDbException e) {
             lastObstacles.set(List.of(e.toString()));
             return false;
@@ -123,9 +127,9 @@ final class Recovery {
         List<Machine> down = machines.stream().filter(each -> !each.isStarted()).toList();
         down.forEach(machine -> machine.node().launch());
         for (Machine machine : down) {
-            Optional<ProcessResult> ended = machine.node().awaitReady();
-            if (ended.isPresent()) {
-                handleFailedStart(machine, exitReason(ended.get()));
+            Optional<ProcessResult> result = machine.node().awaitReady();
+            if (result.isPresent()) {
+                handleFailedStart(machine, exitReason(result.get()));
             }
         }
     }
@@ -133,15 +137,15 @@ final class Recovery {
     /** Wipes a server that fails to start on corrupt data. The other replicas have the data. */
     private void handleFailedStart(Machine machine, String reason) throws NotRecoveredException {
         String text = machine + " failed to start: " + reason;
-        timeLine.say(text);
-        if (!machine.holdsDamage()) {
+        timeline.log(text);
+        if (!machine.hasCorruptData()) {
             throw notRecovered(Kind.NOT_RECOVERED, text);
         }
         machine.wipe();
     }
 
     /** Reports processes that exited unexpectedly. Call this before stopping any process. */
-    void noteEnds() {
+    void checkExits() {
         cluster.machines().forEach(this::checkExit);
     }
 
@@ -150,9 +154,9 @@ final class Recovery {
                 .pollExit()
                 .ifPresent(finished -> {
                     String text = machine + " exited: " + exitReason(finished);
-                    timeLine.say(text);
-                    if (!machine.mayEnd() || !finished.stderr().contains(FATAL_ERROR_PREFIX)) {
-                        problems.report(Kind.UNEXPECTED_END, text);
+                    timeline.log(text);
+                    if (!machine.mayExit() || !finished.stderr().contains(FATAL_ERROR_PREFIX)) {
+                        problems.report(Kind.UNEXPECTED_EXIT, text);
                     }
                 });
     }

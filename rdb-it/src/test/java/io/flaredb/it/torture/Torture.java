@@ -3,7 +3,14 @@ package io.flaredb.it.torture;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.it.torture.Recovery.NotRecoveredException;
-import io.flaredb.it.torture.TortureReport.Outcome;
+import io.flaredb.it.torture.TortureReport.Verdict;
+import io.flaredb.it.torture.cluster.TortureCluster;
+import io.flaredb.it.torture.nemesis.FaultPlan;
+import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.workload.OperationStats;
+import io.flaredb.it.torture.workload.StaticDataSet;
+import io.flaredb.it.torture.workload.TimestampWorkload;
+import io.flaredb.it.torture.workload.Workload;
 import java.io.IOException;
 import java.lang.System.Logger.Level;
 import java.nio.file.FileVisitResult;
@@ -48,7 +55,7 @@ public final class Torture {
     private static final Duration LONG_TIMEOUT = Duration.ofMinutes(1);
 
     /** Subdirectory of the report directory that holds the process logs. */
-    static final String LOGS = "logs";
+    public static final String LOGS = "logs";
 
     /** The files that a run writes to the report directory. */
     static final Pattern RESULT =
@@ -104,7 +111,7 @@ public final class Torture {
             System.out.println("torture: no verdict: " + e);
             return NO_VERDICT;
         }
-        boolean passed = report.outcome() == Outcome.HOLDS;
+        boolean passed = report.verdict() == Verdict.HOLDS;
         if (!passed) {
             System.out.println("torture: data directories are kept in " + directory);
         }
@@ -117,7 +124,7 @@ public final class Torture {
                 System.err.println("torture: cannot delete " + directory + " completely: " + e);
             }
         }
-        return switch (report.outcome()) {
+        return switch (report.verdict()) {
             case HOLDS -> PASSED;
             case BROKEN -> FAILED;
             case UNDECIDED -> UNDECIDED;
@@ -134,84 +141,86 @@ public final class Torture {
         Files.createDirectories(logs);
         deleteEarlier(options.report(), RESULT);
         deleteEarlier(logs, LOG);
-        Problems problems = new Problems();
+        ProblemLog problems = new ProblemLog();
         try (TortureCluster cluster = new TortureCluster(options, directory)) {
             cluster.start();
-            Tally tally = new Tally(options.regions());
-            TimeLine timeLine = new TimeLine(tally);
-            timeLine.say("seed=" + options.seed() + " options=" + options);
-            Recovery recovery = new Recovery(cluster, problems, timeLine);
-            recovery.awaitWhole();
+            OperationStats stats = new OperationStats(options.regions());
+            Timeline timeline = new Timeline(stats);
+            timeline.log("seed=" + options.seed() + " options=" + options);
+            Recovery recovery = new Recovery(cluster, problems, timeline);
+            recovery.awaitHealthy();
             FlareDb longTimeoutClient = cluster.client(LONG_TIMEOUT);
-            Ballast.write(longTimeoutClient, options.regions());
-            Predicate<CorruptionException> isInjectedCorruption = cluster::isOfDamaged;
-            Ballast staticData =
-                    new Ballast(
+            StaticDataSet.write(longTimeoutClient, options.regions());
+            Predicate<CorruptionException> isInjectedCorruption = cluster::isFromCorruptServer;
+            StaticDataSet staticData =
+                    new StaticDataSet(
                             cluster.client(STATIC_READ_TIMEOUT),
                             options,
-                            tally,
+                            stats,
                             problems,
                             isInjectedCorruption);
             Workload workload =
                     new Workload(
                             options,
                             clients(cluster, options),
-                            tally,
+                            stats,
                             problems,
                             isInjectedCorruption);
-            TimestampLoad timestamps =
-                    new TimestampLoad(timestampClients(cluster), options.seed(), tally, problems);
+            TimestampWorkload timestamps =
+                    new TimestampWorkload(
+                            timestampClients(cluster), options.seed(), stats, problems);
             FaultPlan plan = new FaultPlan(options.seed(), options.faults());
-            Scheduler scheduler = new Scheduler(cluster, plan, recovery, tally, timeLine, problems);
+            FaultScheduler scheduler =
+                    new FaultScheduler(cluster, plan, recovery, stats, timeline, problems);
             boolean unrecovered = false;
             try {
                 scheduler.run(options.duration());
             } catch (NotRecoveredException e) {
                 unrecovered = true;
-                timeLine.say("aborted: " + e.getMessage());
+                timeline.log("aborted: " + e.getMessage());
             } catch (Exception e) { // still check the history recorded so far
-                timeLine.say("fault injection stopped early: " + e);
+                timeline.log("fault injection stopped early: " + e);
                 problems.report(
-                        Problems.Kind.UNEXPECTED_ERROR, "fault injection stopped early: " + e);
+                        ProblemLog.Kind.UNEXPECTED_ERROR, "fault injection stopped early: " + e);
             }
-            timestamps.end();
-            workload.end();
-            staticData.end();
-            timeLine.say("workload stopped");
+            timestamps.stop();
+            workload.stop();
+            staticData.stop();
+            timeline.log("workload stopped");
             if (!unrecovered) {
                 try {
-                    recovery.awaitWhole();
+                    recovery.awaitHealthy();
                     recovery.awaitClients();
                 } catch (NotRecoveredException e) {
                     unrecovered = true;
-                    timeLine.say("aborted: " + e.getMessage());
+                    timeline.log("aborted: " + e.getMessage());
                 }
             }
             FlareDb reader =
                     unrecovered ? cluster.client(UNRECOVERED_READ_TIMEOUT) : longTimeoutClient;
             workload.readAll(reader);
             staticData.readAll(reader);
-            recovery.noteEnds();
+            recovery.checkExits();
             cluster.stop();
             Duration checkTime = options.duration().dividedBy(2);
-            Verdicts verdicts =
-                    Verdicts.of(
+            HistoryCheck verdicts =
+                    HistoryCheck.of(
                             workload,
                             checkTime.compareTo(MIN_CHECK_TIME) < 0 ? MIN_CHECK_TIME : checkTime,
                             problems,
                             options.report());
-            timeLine.say("histories checked");
+            timeline.log("histories checked");
             TortureReport report =
                     new TortureReport(
                             options,
-                            tally,
-                            timeLine,
+                            stats,
+                            timeline,
                             problems,
                             verdicts,
-                            installations(options.report()));
+                            countSnapshotInstalls(options.report()));
             report.write();
-            if (report.outcome() == Outcome.HOLDS) {
-                cluster.forgetData();
+            if (report.verdict() == Verdict.HOLDS) {
+                cluster.discardData();
             }
             return report;
         }
@@ -229,7 +238,7 @@ public final class Torture {
     }
 
     /** Counts the snapshot installs in the server logs. */
-    private static long installations(Path report) throws IOException {
+    private static long countSnapshotInstalls(Path report) throws IOException {
         long found = 0;
         try (Stream<Path> logs = Files.list(report.resolve(LOGS))) {
             for (Path log : logs.filter(Torture::isLog).toList()) {

@@ -7,6 +7,7 @@ import io.flaredb.it.fault.VirtualNetwork;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Installation;
+import io.flaredb.it.torture.nemesis.FaultType;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -31,7 +32,7 @@ class TortureIT {
     @Test
     void passesAllChecks() {
         List<String> command = new ArrayList<>();
-        if (FaultClass.PARTITION.missing().isEmpty()) {
+        if (FaultType.PARTITION.missing().isEmpty()) {
             command.addAll(VirtualNetwork.launcher()); // confines its network, mounts and processes
         }
         command.addAll(
@@ -46,7 +47,7 @@ class TortureIT {
                         "1",
                         "--seed",
                         Long.toString(SEED),
-                        "--reads",
+                        "--read-mode",
                         "lease", // all other cluster tests use ReadIndex
                         "--faults",
                         faults(),
@@ -66,8 +67,8 @@ class TortureIT {
      */
     private static String faults() {
         return Boolean.getBoolean("flaredb.it.strict")
-                ? Stream.of(FaultClass.values())
-                        .map(FaultClass::option)
+                ? Stream.of(FaultType.values())
+                        .map(FaultType::option)
                         .collect(Collectors.joining(","))
                 : "all";
     }

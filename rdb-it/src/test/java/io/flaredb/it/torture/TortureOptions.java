@@ -1,5 +1,6 @@
 package io.flaredb.it.torture;
 
+import io.flaredb.it.torture.nemesis.FaultType;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
@@ -17,33 +18,33 @@ import java.util.SplittableRandom;
  * @param regions 1 to 9
  * @param clients 1 to 16, each with its own connections
  * @param rate maximum operations per second of all clients together
- * @param reads the servers' read mode
+ * @param readMode the servers' read mode
  * @param report directory for the report; created if it does not exist
  */
-record TortureOptions(
+public record TortureOptions(
         long seed,
         Duration duration,
-        Set<FaultClass> faults,
+        Set<FaultType> faults,
         int servers,
         int regions,
         int clients,
         int rate,
-        String reads,
+        String readMode,
         Path report) {
     /** The history stays in a 1 GiB heap, at about 300 bytes per call. */
     private static final long MAX_OPERATIONS = 2_500_000;
 
     private static final List<String> READS = List.of("read-index", "lease");
 
-    TortureOptions {
+    public TortureOptions {
         check("servers", servers, 3, 5);
         check("regions", regions, 1, 9);
         check("clients", clients, 1, 16);
         check("rate", rate, 10, 20_000);
         check("minutes", duration.toMinutes(), 1, MAX_OPERATIONS / 60 / rate);
-        if (!READS.contains(reads)) {
+        if (!READS.contains(readMode)) {
             throw new IllegalArgumentException(
-                    "read mode is %s; it must be one of %s".formatted(reads, READS));
+                    "read mode is %s; it must be one of %s".formatted(readMode, READS));
         }
         faults = Set.copyOf(faults);
     }
@@ -74,20 +75,27 @@ record TortureOptions(
                 new TortureOptions(
                         seed,
                         Duration.ofMinutes(intValue(values, "minutes", "6")),
-                        FaultClass.parse(values.getOrDefault("faults", "all")),
+                        FaultType.parse(values.getOrDefault("faults", "all")),
                         intValue(values, "servers", "3"),
                         intValue(values, "regions", "4"),
                         intValue(values, "clients", "4"),
                         intValue(values, "rate", "400"),
                         values.getOrDefault(
-                                "reads",
+                                "read-mode",
                                 READS.get(new SplittableRandom(seed).nextInt(READS.size()))),
                         Path.of(values.getOrDefault("report", "torture-report")).toAbsolutePath());
         values.keySet()
                 .removeAll(
                         Set.of(
-                                "seed", "minutes", "faults", "servers", "regions", "clients",
-                                "rate", "reads", "report"));
+                                "seed",
+                                "minutes",
+                                "faults",
+                                "servers",
+                                "regions",
+                                "clients",
+                                "rate",
+                                "read-mode",
+                                "report"));
         if (!values.isEmpty()) {
             throw new IllegalArgumentException("unknown options " + values.keySet());
         }

@@ -19,9 +19,9 @@ class TortureOptionsTest {
     @Test
     void usesExplicitReadMode() {
         for (String reads : List.of("read-index", "lease")) {
-            assertThat(parse("--seed", "1", "--reads", reads).reads()).isEqualTo(reads);
+            assertThat(parse("--seed", "1", "--read-mode", reads).readMode()).isEqualTo(reads);
         }
-        assertRejected("read-index", "--reads", "stale");
+        assertRejected("read-index", "--read-mode", "stale");
     }
 
     @Test
@@ -32,7 +32,7 @@ class TortureOptionsTest {
     }
 
     private static String reads(long seed) {
-        return parse("--seed", Long.toString(seed)).reads();
+        return parse("--seed", Long.toString(seed)).readMode();
     }
 
     private static void assertRejected(String message, String... arguments) {

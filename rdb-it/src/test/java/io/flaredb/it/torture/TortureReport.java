@@ -1,7 +1,9 @@
 package io.flaredb.it.torture;
 
-import io.flaredb.it.torture.Problems.Kind;
-import io.flaredb.it.torture.Tally.End;
+import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.verdict.ProblemLog.Kind;
+import io.flaredb.it.torture.workload.OperationStats;
+import io.flaredb.it.torture.workload.OperationStats.Outcome;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.ArrayList;
@@ -11,17 +13,17 @@ import java.util.Locale;
 /**
  * The result of a torture run.
  *
- * @param installations number of snapshots that replicas installed
+ * @param snapshots number of snapshots that replicas installed
  */
 record TortureReport(
         TortureOptions options,
-        Tally tally,
-        TimeLine timeLine,
-        Problems problems,
-        Verdicts verdicts,
-        long installations) {
+        OperationStats stats,
+        Timeline timeline,
+        ProblemLog problems,
+        HistoryCheck verdicts,
+        long snapshots) {
     /** The overall verdict. */
-    enum Outcome {
+    enum Verdict {
         /** All checks passed. */
         HOLDS,
         /** At least one check failed. */
@@ -35,11 +37,11 @@ record TortureReport(
         }
     }
 
-    Outcome outcome() {
+    Verdict verdict() {
         if (!problems.none()) {
-            return Outcome.BROKEN;
+            return Verdict.BROKEN;
         }
-        return verdicts.undecided().isEmpty() ? Outcome.HOLDS : Outcome.UNDECIDED;
+        return verdicts.undecided().isEmpty() ? Verdict.HOLDS : Verdict.UNDECIDED;
     }
 
     /** Returns a one-line summary that scripts can search for. */
@@ -52,14 +54,14 @@ record TortureReport(
                 .formatted(
                         options.seed(),
                         options.duration().toMinutes(),
-                        tally.tried(),
-                        tally.of(End.ACKNOWLEDGED),
-                        tally.of(End.UNKNOWN),
-                        tally.of(End.FAILED),
-                        tally.resolvedSoFar(),
-                        tally.of(Tally.Kind.TIMESTAMPS, End.ACKNOWLEDGED),
-                        timeLine.summary(),
-                        installations,
+                        stats.tried(),
+                        stats.of(Outcome.ACKNOWLEDGED),
+                        stats.of(Outcome.UNKNOWN),
+                        stats.of(Outcome.FAILED),
+                        stats.resolvedSoFar(),
+                        stats.of(OperationStats.Kind.TIMESTAMPS, Outcome.ACKNOWLEDGED),
+                        timeline.summary(),
+                        snapshots,
                         verdicts.keys(),
                         rangeDeletes(),
                         problems.count(Kind.VIOLATION),
@@ -70,14 +72,15 @@ record TortureReport(
                         verdicts.undecided().size(),
                         replicas(),
                         problems.count(Kind.NEEDED_PD),
-                        problems.count(Kind.UNEXPECTED_ERROR) + problems.count(Kind.UNEXPECTED_END),
-                        tally.longestGapMillis(),
-                        outcome());
+                        problems.count(Kind.UNEXPECTED_ERROR)
+                                + problems.count(Kind.UNEXPECTED_EXIT),
+                        stats.longestGapMillis(),
+                        verdict());
     }
 
     private long rangeDeletes() {
-        return tally.of(Tally.Kind.RAW_DELETE_RANGE, End.ACKNOWLEDGED)
-                + tally.of(Tally.Kind.CAS_DELETE_RANGE, End.ACKNOWLEDGED);
+        return stats.of(OperationStats.Kind.RAW_DELETE_RANGE, Outcome.ACKNOWLEDGED)
+                + stats.of(OperationStats.Kind.CAS_DELETE_RANGE, Outcome.ACKNOWLEDGED);
     }
 
     private String replicas() {
@@ -93,7 +96,7 @@ record TortureReport(
         lines.add("# Torture run, seed " + options.seed());
         lines.add("");
         lines.add(
-                switch (outcome()) {
+                switch (verdict()) {
                     case HOLDS -> "All checks passed.";
                     case BROKEN -> "**At least one check failed.**";
                     case UNDECIDED -> "**Undecided:** the checker timed out on some keys.";
@@ -109,10 +112,10 @@ record TortureReport(
         lines.add("## Timeline");
         lines.add("");
         lines.add("```");
-        lines.addAll(timeLine.lines());
+        lines.addAll(timeline.lines());
         lines.add("```");
         Files.write(options.report().resolve("report.md"), lines);
-        new AvailabilityPlot(tally.perSecond(), timeLine.spans())
+        new AvailabilityPlot(stats.perSecond(), timeline.spans())
                 .write(options.report().resolve("availability.png"));
     }
 
@@ -121,10 +124,10 @@ record TortureReport(
         lines.add("");
         lines.add("| kind | tried | acknowledged | unknown | failed |");
         lines.add("|---|---|---|---|---|");
-        for (Tally.Kind kind : Tally.Kind.values()) {
-            long acknowledged = tally.of(kind, End.ACKNOWLEDGED);
-            long unknown = tally.of(kind, End.UNKNOWN);
-            long failed = tally.of(kind, End.FAILED);
+        for (OperationStats.Kind kind : OperationStats.Kind.values()) {
+            long acknowledged = stats.of(kind, Outcome.ACKNOWLEDGED);
+            long unknown = stats.of(kind, Outcome.UNKNOWN);
+            long failed = stats.of(kind, Outcome.FAILED);
             lines.add(
                     "| %s | %d | %d | %d | %d |"
                             .formatted(
@@ -137,22 +140,22 @@ record TortureReport(
         lines.add("");
         lines.add(
                 "Unknown outcomes that were resolved and are counted under their result: %d."
-                        .formatted(tally.resolvedSoFar()));
+                        .formatted(stats.resolvedSoFar()));
         lines.add("");
         lines.add(
                 "Longest time without an acknowledged operation: %d ms."
-                        .formatted(tally.longestGapMillis()));
+                        .formatted(stats.longestGapMillis()));
         lines.add("");
     }
 
     private void faults(List<String> lines) {
         lines.add("## Faults");
         lines.add("");
-        lines.add("Snapshots installed: %d.".formatted(installations));
+        lines.add("Snapshots installed: %d.".formatted(snapshots));
         lines.add("");
         lines.add("| fault | injected |");
         lines.add("|---|---|");
-        timeLine.counts()
+        timeline.counts()
                 .forEach((fault, count) ->
                         lines.add("| %s | %d |".formatted(fault.option(), count)));
         lines.add("");

@@ -1,0 +1,112 @@
+package io.flaredb.it.torture.nemesis;
+
+import io.flaredb.it.fault.DiskErrors;
+import io.flaredb.it.fault.FakeClock;
+import io.flaredb.it.fault.SmallDisk;
+import io.flaredb.it.fault.VirtualNetwork;
+import java.util.EnumSet;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.Set;
+
+/** The fault types, as named in options and reports. */
+public enum FaultType {
+    /** Kills one server, a majority or all servers with {@code kill -9}. */
+    KILL,
+    /** Pauses one or more servers with SIGSTOP and resumes them later. */
+    PAUSE,
+    /** Like {@link #KILL}, and also discards data that was not synced. */
+    POWER,
+    /** Drops packets between some processes: all of them, in one direction, or a percentage. */
+    PARTITION,
+    /** Moves wall clocks. */
+    CLOCK,
+    /** Fills a server's disk. */
+    DISK_FULL,
+    /** Makes writes or fsyncs fail. */
+    IO_ERROR,
+    /** Corrupts bytes in the files of a stopped server. */
+    FLIP,
+    /** Transfers the leadership of regions. */
+    TRANSFER,
+    /** Moves replicas between servers. */
+    MEMBERSHIP,
+    /** Forces a server to catch up from snapshots, sometimes after wiping its data. */
+    SNAPSHOT,
+    /** Kills or pauses the PD. */
+    PD;
+
+    /** Creates a fault of this type. */
+    public Fault create() {
+        return switch (this) {
+            case KILL -> new KillFault();
+            case PAUSE -> new PauseFault();
+            case POWER -> new PowerFault();
+            case PARTITION -> new PartitionFault();
+            case CLOCK -> new ClockFault();
+            case DISK_FULL -> new DiskFullFault();
+            case IO_ERROR -> new IoErrorFault();
+            case FLIP -> new CorruptionFault();
+            case TRANSFER -> new TransferFault();
+            case MEMBERSHIP -> new MembershipFault();
+            case SNAPSHOT -> new SnapshotFault();
+            case PD -> new PdFault();
+        };
+    }
+
+    /** Returns the tool or privilege that this machine lacks for the fault, if any. */
+    public Optional<String> missing() {
+        return switch (this) {
+            case KILL, PAUSE, FLIP, TRANSFER, MEMBERSHIP, SNAPSHOT, PD -> Optional.empty();
+            case PARTITION -> VirtualNetwork.missingPrerequisite();
+            case CLOCK -> FakeClock.missingPrerequisite();
+            case DISK_FULL -> SmallDisk.missingPrerequisite();
+            // Both need a C compiler.
+            case POWER, IO_ERROR -> DiskErrors.missingPrerequisite();
+        };
+    }
+
+    /** Returns whether the fault can destroy a server's data. */
+    boolean mayLoseData() {
+        return this == SNAPSHOT || this == FLIP;
+    }
+
+    public String option() {
+        return name().toLowerCase(Locale.ROOT).replace('_', '-');
+    }
+
+    /**
+     * Parses a comma-separated list of names, or {@code all} for every fault that this machine
+     * supports.
+     *
+     * @throws IllegalArgumentException if a name is unknown or the machine does not support the
+     *     fault
+     */
+    public static Set<FaultType> parse(String text) {
+        Set<FaultType> faults = EnumSet.noneOf(FaultType.class);
+        if (text.equals("all")) {
+            EnumSet.allOf(FaultType.class).stream()
+                    .filter(each -> each.missing().isEmpty())
+                    .forEach(faults::add);
+            return faults;
+        }
+        for (String name : text.split(",", -1)) {
+            FaultType fault = named(name);
+            fault.missing()
+                    .ifPresent(requirement -> {
+                        throw new IllegalArgumentException(name + " needs " + requirement);
+                    });
+            faults.add(fault);
+        }
+        return faults;
+    }
+
+    private static FaultType named(String name) {
+        for (FaultType each : values()) {
+            if (each.option().equals(name)) {
+                return each;
+            }
+        }
+        throw new IllegalArgumentException("unknown fault '" + name + "'");
+    }
+}

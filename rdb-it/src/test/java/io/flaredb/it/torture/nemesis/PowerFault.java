@@ -1,0 +1,30 @@
+package io.flaredb.it.torture.nemesis;
+
+import io.flaredb.it.fault.PowerLoss;
+import io.flaredb.it.fault.PowerLoss.LostData;
+import io.flaredb.it.torture.cluster.Machine;
+import io.flaredb.it.torture.cluster.TortureCluster;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.random.RandomGenerator;
+
+/** Simulates a power loss on one server, a majority or all servers, and sometimes on the PD. */
+final class PowerFault implements Fault {
+    @Override
+    public Injection inject(TortureCluster cluster, RandomGenerator random) throws Exception {
+        List<Machine> victims = new ArrayList<>(Victims.pick(cluster, random));
+        if (random.nextInt(3) == 0 && cluster.pd().isRunning()) {
+            victims.add(cluster.pd());
+        }
+        victims.forEach(victim -> victim.node().kill());
+        PowerLoss loss = random.nextBoolean() ? PowerLoss.CLEAN : PowerLoss.TORN;
+        LostData damage = new LostData(0, 0);
+        for (Machine victim : victims) {
+            damage = damage.plus(victim.losePower(loss, random));
+        }
+        String text =
+                "%s power loss on %s: discarded %d bytes in %d files"
+                        .formatted(loss, Victims.names(victims), damage.bytes(), damage.files());
+        return new Injection(text, !victims.isEmpty());
+    }
+}

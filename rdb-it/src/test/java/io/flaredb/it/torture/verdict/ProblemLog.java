@@ -1,0 +1,68 @@
+package io.flaredb.it.torture.verdict;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import java.util.ArrayList;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Map;
+
+/** Collects the invariant violations and unexpected errors of a run. Thread-safe. */
+public final class ProblemLog {
+    /** The kinds of problem. */
+    public enum Kind {
+        /** A key's history is not linearizable. */
+        VIOLATION,
+        /** An acknowledged write is missing. */
+        LOST,
+        /** A write was applied twice. */
+        DOUBLED,
+        /** Two writes of a key got the same version. */
+        REUSED_VERSION,
+        /** A timestamp was repeated or did not increase. */
+        REPEATED_TIMESTAMP,
+        /** The replicas of a region have different checksums. */
+        REPLICAS_DIFFER,
+        /** A response or error that no injected fault explains. */
+        UNEXPECTED_ERROR,
+        /** A server or the PD exited without a fault that explains it. */
+        UNEXPECTED_EXIT,
+        /** The cluster did not recover in time after all faults were healed. */
+        NOT_RECOVERED,
+        /** Clients with cached routes made no progress while the PD was unavailable. */
+        NEEDED_PD
+    }
+
+    /** Bounds the memory and the size of the report. */
+    private static final int MAX_MESSAGES_PER_KIND = 20;
+
+    @GuardedBy("this")
+    private final Map<Kind, Integer> counts = new EnumMap<>(Kind.class);
+
+    @GuardedBy("this")
+    private final List<String> messages = new ArrayList<>();
+
+    public synchronized void report(Kind kind, String text) {
+        int count = counts.merge(kind, 1, Integer::sum);
+        if (count <= MAX_MESSAGES_PER_KIND) {
+            messages.add(kind + ": " + text);
+        }
+    }
+
+    public synchronized int count(Kind kind) {
+        return counts.getOrDefault(kind, 0);
+    }
+
+    /** Returns the number of problems of all kinds. */
+    public synchronized int count() {
+        return counts.values().stream().mapToInt(Integer::intValue).sum();
+    }
+
+    public synchronized boolean none() {
+        return counts.isEmpty();
+    }
+
+    /** Returns the first messages of each kind, in the order in which they were reported. */
+    public synchronized List<String> all() {
+        return List.copyOf(messages);
+    }
+}

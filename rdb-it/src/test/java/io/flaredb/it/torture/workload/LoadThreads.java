@@ -1,0 +1,70 @@
+package io.flaredb.it.torture.workload;
+
+import io.flaredb.it.load.Pacer;
+import io.flaredb.it.torture.verdict.ProblemLog;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Threads that each repeat one workload step until they are stopped. An exception in a step is
+ * reported as a problem and the thread continues, so that the load cannot decline unnoticed.
+ *
+ * <p>Confined to the main thread of the run.
+ */
+final class LoadThreads {
+    /** A step is an operation and possibly its resolution, which take up to 10 s each. */
+    private static final Duration STEP_TIMEOUT = Duration.ofMinutes(1);
+
+    private final ProblemLog problems;
+    private final List<Thread> threads = new ArrayList<>();
+    private volatile boolean stopped;
+
+    LoadThreads(ProblemLog problems) {
+        this.problems = problems;
+    }
+
+    /**
+     * Starts a thread.
+     *
+     * @param perSecond maximum number of steps per second
+     */
+    void add(String name, double perSecond, Runnable step) {
+        threads.add(Thread.ofPlatform().name(name).start(() -> repeat(name, perSecond, step)));
+    }
+
+    private void repeat(String name, double perSecond, Runnable step) {
+        Pacer pace = new Pacer(perSecond);
+        while (!stopped) {
+            pace.await();
+            run(name, step);
+        }
+    }
+
+    /** Runs one step on the calling thread and reports any exception as a problem. */
+    void run(String name, Runnable step) {
+        try {
+            step.run();
+        } catch (Throwable e) { // a dead thread would silently reduce the load
+            problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, name + ": " + e);
+        }
+    }
+
+    /** Stops and joins all threads. A thread that terminated early is reported as a problem. */
+    void stop() throws InterruptedException {
+        for (Thread thread : threads) {
+            if (!thread.isAlive()) {
+                problems.report(
+                        ProblemLog.Kind.UNEXPECTED_ERROR,
+                        thread.getName() + " terminated before the workload was stopped");
+            }
+        }
+        stopped = true;
+        for (Thread thread : threads) {
+            if (!thread.join(STEP_TIMEOUT)) {
+                problems.report(
+                        ProblemLog.Kind.UNEXPECTED_ERROR, thread.getName() + " did not stop");
+            }
+        }
+    }
+}

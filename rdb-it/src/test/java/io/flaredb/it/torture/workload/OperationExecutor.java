@@ -1,0 +1,142 @@
+package io.flaredb.it.torture.workload;
+
+import io.flaredb.client.CorruptionException;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.it.history.Recorder.Call;
+import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.workload.OperationStats.Outcome;
+import java.util.List;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+
+/**
+ * Runs a client operation and records its outcome. An error that promises "no effect" is recorded
+ * as such, so the checker detects a client that makes this promise wrongly.
+ */
+final class OperationExecutor {
+    private final OperationStats stats;
+    private final ProblemLog problems;
+    private final Predicate<CorruptionException> isInjectedCorruption;
+    private final boolean mayRejectWrites;
+
+    /**
+     * Creates a runner.
+     *
+     * @param isInjectedCorruption tests whether an injected fault explains a corruption error
+     * @param mayRejectWrites whether the run includes faults that make a store reject writes
+     */
+    OperationExecutor(
+            OperationStats stats,
+            ProblemLog problems,
+            Predicate<CorruptionException> isInjectedCorruption,
+            boolean mayRejectWrites) {
+        this.stats = stats;
+        this.problems = problems;
+        this.isInjectedCorruption = isInjectedCorruption;
+        this.mayRejectWrites = mayRejectWrites;
+    }
+
+    /** The outcome of an operation. */
+    sealed interface Result<A> {
+        record Completed<A>(A response) implements Result<A> {}
+
+        record NoEffect<A>() implements Result<A> {}
+
+        record Unknown<A>() implements Result<A> {}
+    }
+
+    /**
+     * Runs an operation on keys of one region. If the outcome is unknown, asks the client once to
+     * resolve it.
+     *
+     * @param calls one call per key; the caller completes them if the operation succeeds
+     * @param mapResolved maps the resolved outcome of a write to the outcome of the operation
+     */
+    <A> Result<A> execute(
+            OperationStats.Kind kind,
+            List<WorkloadKey> keys,
+            List<? extends Call<?, ?>> calls,
+            Supplier<A> operation,
+            Function<WriteOutcome, Result<A>> mapResolved) {
+        keys.forEach(WorkloadKey::countCall);
+        int region = keys.getFirst().region();
+        try {
+            A response = operation.get();
+            stats.record(kind, Outcome.ACKNOWLEDGED, region);
+            return new Result.Completed<>(response);
+        } catch (FlareDbException e) {
+            return switch (e) {
+                case UnavailableException unavailable -> noEffect(kind, region, calls);
+                case RequestRejectedException refused -> {
+                    if (!mayRejectWrites) {
+                        problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, kind + " " + refused);
+                    }
+                    yield noEffect(kind, region, calls);
+                }
+                case OutcomeUnknownException unknown ->
+                        resolve(unknown, kind, keys, calls, mapResolved);
+                case InvalidRequestException invalid -> {
+                    problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, kind + " " + invalid);
+                    yield noEffect(kind, region, calls);
+                }
+                case CorruptionException corruption -> failed(corruption, kind, keys);
+            };
+        } catch (RuntimeException e) {
+            return failed(e, kind, keys);
+        }
+    }
+
+    private <A> Result<A> resolve(
+            OutcomeUnknownException outcome,
+            OperationStats.Kind kind,
+            List<WorkloadKey> keys,
+            List<? extends Call<?, ?>> calls,
+            Function<WriteOutcome, Result<A>> mapResolved) {
+        int region = keys.getFirst().region();
+        try {
+            Result<A> result = mapResolved.apply(outcome.resolve());
+            stats.resolved();
+            return switch (result) {
+                case Result.Completed<A> completed -> {
+                    stats.record(kind, Outcome.ACKNOWLEDGED, region);
+                    yield completed;
+                }
+                case Result.NoEffect<A> none -> noEffect(kind, region, calls);
+                case Result.Unknown<A> unknown -> unknown(kind, keys);
+            };
+        } catch (OutcomeUnknownException e) {
+            return unknown(kind, keys);
+        } catch (RuntimeException e) {
+            return failed(e, kind, keys);
+        }
+    }
+
+    /** Reports an unexpected error, unless an injected fault explains it. */
+    private <A> Result<A> failed(
+            RuntimeException e, OperationStats.Kind kind, List<WorkloadKey> keys) {
+        if (!(e instanceof CorruptionException corruption)
+                || !isInjectedCorruption.test(corruption)) {
+            problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, kind + " " + e);
+        }
+        return unknown(kind, keys);
+    }
+
+    private <A> Result<A> noEffect(
+            OperationStats.Kind kind, int region, List<? extends Call<?, ?>> calls) {
+        calls.forEach(Call::hadNoEffect);
+        stats.record(kind, Outcome.FAILED, region);
+        return new Result.NoEffect<>();
+    }
+
+    private <A> Result<A> unknown(OperationStats.Kind kind, List<WorkloadKey> keys) {
+        keys.forEach(WorkloadKey::countUnknown);
+        stats.record(kind, Outcome.UNKNOWN, keys.getFirst().region());
+        return new Result.Unknown<>();
+    }
+}
