@@ -4,14 +4,10 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.apply.ApplyResult;
-import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.kv.session.DedupResult;
-import io.flaredb.proto.kv.RegionContext;
-import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
@@ -19,14 +15,15 @@ import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.UuidBytes;
-import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.PeerRegistry;
-import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.NotWritableException;
+import io.flaredb.server.region.RegionRouter;
+import io.flaredb.server.request.KvHandler;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
@@ -38,7 +35,6 @@ import java.util.Collection;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
@@ -47,11 +43,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A store without its gRPC server: its data folder, its replicas, and how operations get to them.
- * {@link StoreServer} puts gRPC in front of it; an embedded store is a node alone.
+ * A store without a network transport. It owns the data directory, the region peers and the {@link
+ * KvHandler} that executes all key-value requests. {@link StoreServer} serves a node over gRPC, and
+ * an embedded store calls the handler directly.
  *
- * <p>A node is {@link #open opened}, {@link #join joins} a cluster and {@link #start starts} its
- * replicas; before that it has no regions to answer for. Thread-safe.
+ * <p>A node is {@link #open opened}, {@link #join joins} a cluster and then {@link #start starts}
+ * its peers. Until then it rejects requests with {@code RegionNotFound}. Thread-safe.
  */
 public final class StoreNode implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(StoreNode.class);
@@ -63,23 +60,13 @@ public final class StoreNode implements AutoCloseable {
      */
     static final Duration STOP_GRACE = Duration.ofSeconds(10);
 
-    /**
-     * Most bytes of writes that wait to be replicated and applied, over all regions: keys, values
-     * and 2 KiB for each write, which bounds how many there may be.
-     *
-     * <p>64 MiB may wait, or a sixteenth of the heap if that is less: on its way a write is held
-     * several times, as what was received, as an entry and as what is sent to each follower.
-     */
-    private static final long MAX_WAITING_BYTES =
-            Math.min(64L << 20, Runtime.getRuntime().maxMemory() / 16);
-
-    /** For who has only one write to make. */
-    private static final Executor AT_ONCE = Runnable::run;
-
     private final StorageEngine engine;
     private final StoreOptions options;
     private final Consumer<Throwable> onFatal;
-    private final RequestMemoryBudget backlog;
+    private final ReadPool readPool;
+    private final WriteAdmission writeAdmission;
+    private final RegionRouter router;
+    private final KvHandler handler;
     private volatile StoreIdentity identity;
     private volatile @Nullable StoreRuntime membership; // null: has not joined
     private volatile boolean failed;
@@ -94,7 +81,19 @@ public final class StoreNode implements AutoCloseable {
         this.identity = identity;
         this.options = options;
         this.onFatal = onFatal;
-        this.backlog = new RequestMemoryBudget(MAX_WAITING_BYTES);
+        this.readPool = new ReadPool(options.readLimits());
+        this.writeAdmission = new WriteAdmission(engine);
+        this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);
+        this.handler =
+                new KvHandler(
+                        engine,
+                        router,
+                        readPool,
+                        options.leaseReads() ? Consistency.LEASE : Consistency.READ_INDEX,
+                        writeAdmission,
+                        options.authorizer(),
+                        options.meterRegistry(),
+                        onFatal);
     }
 
     /**
@@ -255,36 +254,18 @@ public final class StoreNode implements AutoCloseable {
         return member().changes();
     }
 
-    /**
-     * The replica a request is meant for, whatever its epoch and whoever leads.
-     *
-     * @throws RegionException ClusterMismatch or RegionNotFound
-     */
-    public RegionPeer replica(RegionContext context) {
-        checkCluster(context.getClusterId());
-        StoreRuntime member = membership;
-        RegionPeer peer =
-                member == null ? null : member.regions().find(new RegionId(context.getRegionId()));
-        if (peer == null) {
-            throw RegionErrors.regionNotFound(context.getRegionId());
-        }
-        return peer;
+    /** Returns the handler for key-value requests. */
+    public KvHandler handler() {
+        return handler;
+    }
+
+    /** Returns the router that finds the peer for a request. */
+    public RegionRouter router() {
+        return router;
     }
 
     /**
-     * The region a request is meant for, which this store leads.
-     *
-     * @throws RegionException ClusterMismatch, RegionNotFound, NotLeader or EpochNotMatch
-     */
-    public RegionPeer region(RegionContext context) {
-        RegionPeer peer = replica(context);
-        peer.checkLeads(); // first: a replica that is behind knows an old epoch
-        peer.checkEpoch(context.getRegionEpoch());
-        return peer;
-    }
-
-    /**
-     * The region that holds a key.
+     * Returns the peer of the region that contains a key.
      *
      * @throws RegionException RegionNotFound
      */
@@ -292,116 +273,27 @@ public final class StoreNode implements AutoCloseable {
         return member().regions().ofKey(key);
     }
 
-    /**
-     * Hands a command to the region's log; never blocks. The caller has checked that the region
-     * holds the command's keys.
-     *
-     * @return completed once the effect is durable on a majority. Fails with a {@link
-     *     RegionException} or {@link NotWritableException} if the command surely has no effect,
-     *     with {@code IllegalArgumentException} if it can never have one, and with {@link
-     *     io.flaredb.raft.RaftOutcomeUnknownException} or anything else if its fate is unknown
-     */
+    /** Proposes a command without validation or authorization. The region must contain its keys. */
     public CompletableFuture<CommandResult> propose(RegionPeer region, Command command) {
-        return write(region, command, null, AT_ONCE)
-                .thenApply(fate -> {
-                    if (fate instanceof DedupResult.Applied(CommandResult outcome)) {
-                        return outcome;
-                    }
-                    throw new IllegalStateException("a write without an id came to " + fate);
-                });
-    }
-
-    /**
-     * As {@link #propose}, of a write that may have come before: then it is not done again.
-     *
-     * @param id null: it is new
-     * @param soon runs tasks when what came together with this has been seen, so that it can share
-     *     an entry of the log; may run them at once
-     * @return {@link DedupResult.Applied} or {@link DedupResult.Duplicate}; fails also with a
-     *     {@link RegionException} of SessionExpired
-     */
-    public CompletableFuture<DedupResult> write(
-            RegionPeer region, Command command, @Nullable ClientRequestId id, Executor soon) {
-        return log(
+        return writeAdmission.propose(
                 region,
-                id == null
-                        ? new RaftCommand.Write(command)
-                        : new RaftCommand.IdempotentWrite(id, System.currentTimeMillis(), command),
-                soon);
+                new RaftCommand.Write(command),
+                WriteAdmission.UNBATCHED,
+                applied ->
+                        switch (applied) {
+                            case ApplyResult.Completed(
+                                            DedupResult.Applied(CommandResult outcome)) ->
+                                    outcome;
+                            case ApplyResult.Rejected(String why) ->
+                                    throw new IllegalArgumentException(why);
+                            default ->
+                                    throw new IllegalStateException("unexpected result " + applied);
+                        });
     }
 
-    /**
-     * Finds out what became of a write, and if it has not happened makes sure that it never will.
-     * Also where the disk is too full for writes, as long as half of what is set aside is left.
-     *
-     * @return {@link DedupResult.Duplicate} or {@link DedupResult.Fenced}; fails as {@link #write}
-     */
-    public CompletableFuture<DedupResult> settle(RegionPeer region, ClientRequestId id) {
-        return log(region, new RaftCommand.ResolveWrite(id, System.currentTimeMillis()), AT_ONCE);
-    }
-
-    private CompletableFuture<DedupResult> log(
-            RegionPeer region, RaftCommand.ClientCommand entry, Executor soon) {
-        try {
-            if (!(entry instanceof RaftCommand.ResolveWrite) || !engine.replicas().isOnReserve()) {
-                engine.replicas().refuseIfFull();
-            }
-        } catch (NotWritableException e) {
-            return CompletableFuture.failedFuture(e);
-        }
-        int bytes = RaftCommandCodec.sizeOf(entry);
-        if (!backlog.enter(bytes)) {
-            return CompletableFuture.failedFuture(RegionErrors.serverIsBusy());
-        }
-        return region.propose(entry, soon, () -> backlog.leave(bytes), StoreNode::fate);
-    }
-
-    private static DedupResult fate(ApplyResult applied) {
-        return switch (applied) {
-            case ApplyResult.Completed(DedupResult.Expired(long rememberedFromMillis)) ->
-                    throw RegionErrors.sessionExpired(rememberedFromMillis);
-            case ApplyResult.Completed(DedupResult fate) -> fate;
-            case ApplyResult.Rejected(String why) -> throw new IllegalArgumentException(why);
-            case ApplyResult.Batch _, ApplyResult.Done _ ->
-                    throw new IllegalStateException("a write came to " + applied);
-        };
-    }
-
-    /**
-     * Waits until what is read from the engine afterwards is linearizable; never blocks. Leader
-     * only.
-     *
-     * @return fails with a {@link RegionException}
-     */
-    public CompletableFuture<?> readable(RegionPeer region) {
-        return region.readIndex(options.leaseReads() ? Consistency.LEASE : Consistency.READ_INDEX);
-    }
-
-    /**
-     * Makes a replica for another store's leader, see {@link PeerRegistry#create}.
-     *
-     * @throws RegionException ClusterMismatch
-     */
-    public void createReplica(long clusterId, Region region, Peer self, long sizeBytes) {
-        checkCluster(clusterId);
-        member().regions().create(region, self, sizeBytes);
-    }
-
-    /**
-     * Removes a replica for another store's leader, see {@link PeerRegistry#remove}.
-     *
-     * @throws RegionException ClusterMismatch
-     */
-    public void destroyReplica(long clusterId, Region region, Peer gone) {
-        checkCluster(clusterId);
-        member().regions().remove(region, gone);
-    }
-
-    private void checkCluster(long clusterId) {
-        long own = identity.clusterId();
-        if (clusterId != 0 && own != 0 && clusterId != own) { // 0: of none yet, and has no regions
-            throw RegionErrors.clusterMismatch(own);
-        }
+    private @Nullable PeerRegistry peersIfJoined() {
+        StoreRuntime member = membership;
+        return member == null ? null : member.regions();
     }
 
     private StoreRuntime member() {
@@ -420,7 +312,7 @@ public final class StoreNode implements AutoCloseable {
      * neither.
      */
     public void handOver() {
-        backlog.close();
+        writeAdmission.close();
         StoreRuntime member = membership;
         if (member == null || failed || handedOver) {
             return;
@@ -428,7 +320,7 @@ public final class StoreNode implements AutoCloseable {
         handedOver = true;
         member.handOver(options.electionTimeout());
         long deadlineNanos = System.nanoTime() + STOP_GRACE.toNanos();
-        while (!backlog.isEmpty()) {
+        while (!writeAdmission.isIdle()) {
             if (System.nanoTime() - deadlineNanos >= 0) {
                 log.warn("writes have no outcome after {}, and are left so", STOP_GRACE);
                 return;
@@ -437,15 +329,23 @@ public final class StoreNode implements AutoCloseable {
         }
     }
 
-    /** Hands over, stops the replicas and heartbeats, closes the data folder. */
+    /**
+     * Transfers leadership, waits for accepted writes and reads, stops the peers and closes the
+     * data directory. Reads that have not started after {@link #STOP_GRACE} are dropped without a
+     * response.
+     */
     @Override
     public synchronized void close() {
         StoreRuntime member = membership;
         if (member != null) {
             member.heartbeats().close();
             handOver();
+        }
+        readPool.finish(STOP_GRACE);
+        if (member != null) {
             member.close();
         }
         engine.close();
+        readPool.close();
     }
 }

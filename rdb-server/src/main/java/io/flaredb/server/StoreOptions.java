@@ -1,24 +1,35 @@
 package io.flaredb.server;
 
+import io.flaredb.server.admission.ReadLimits;
+import io.flaredb.server.request.Authorizer;
+import io.flaredb.server.request.KvHandler;
 import io.flaredb.storage.StorageOptions;
+import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;
 import java.util.function.Consumer;
 
 /**
- * How a store works. Start from {@link #defaults()}.
+ * The configuration of a store. Start from {@link #defaults()}; each {@code with} method returns a
+ * modified copy.
  *
- * @param sessionTtl how long a client may be idle before the outcomes of its writes are forgotten;
- *     a repeat that comes later is refused; 1 s to 1 day
- * @param initialRegions what the store asks for if the cluster has no regions yet
- * @param leaseReads whether a leader trusts its lease instead of asking a majority before a read;
- *     faster, and linearizable only as long as no clock runs away
- * @param electionTimeout silence after which a follower looks for a new leader; 100 ms to 60 s
- * @param snapshotCount applied entries after which a region's log is cut; 1 or more
- * @param heartbeatInterval how often it tells the placement driver that it is alive; 100 ms to 1
- *     minute
- * @param joinTimeout how long it waits at its start for the placement driver to answer
- * @param allowDataLoss whether it starts although the placement driver knows that its data folder
- *     had more once: it may have voted, and answered writes, that it knows nothing of
+ * @param storage the storage engine options
+ * @param sessionTtl how long a client session may be idle before its deduplication records expire;
+ *     between 1 s and 1 day
+ * @param initialRegions the regions to request if the cluster has not been bootstrapped
+ * @param leaseReads whether a leader serves reads under its lease instead of using ReadIndex. This
+ *     is faster, but linearizable only while clock drift is bounded.
+ * @param electionTimeout how long a follower waits for the leader before it starts an election;
+ *     between 100 ms and 60 s
+ * @param snapshotCount the number of applied entries after which a region's log is compacted; at
+ *     least 1
+ * @param heartbeatInterval the interval between heartbeats to the placement driver; between 100 ms
+ *     and 1 minute
+ * @param joinTimeout how long a starting store waits for the placement driver
+ * @param allowDataLoss whether the store starts even though its data directory has been rolled
+ *     back. It may then have lost votes and acknowledged writes.
+ * @param readLimits the thread and memory limits for reads
+ * @param authorizer decides which keys a caller may access; the default allows everything
+ * @param meterRegistry receives the request metrics; by default they are not recorded
  */
 public record StoreOptions(
         StorageOptions storage,
@@ -29,9 +40,26 @@ public record StoreOptions(
         long snapshotCount,
         Duration heartbeatInterval,
         Duration joinTimeout,
-        boolean allowDataLoss) {
+        boolean allowDataLoss,
+        ReadLimits readLimits,
+        Authorizer authorizer,
+        MeterRegistry meterRegistry) {
 
-    /** What holds where nothing else is said. */
+    public StoreOptions {
+        checkRange("session-ttl", sessionTtl, "1 s and 1 day", 1_000, 86_400_000);
+        checkRange("election-timeout", electionTimeout, "100 ms and 60 s", 100, 60_000);
+        checkRange("heartbeat-interval", heartbeatInterval, "100 ms and 1 min", 100, 60_000);
+    }
+
+    private static void checkRange(
+            String name, Duration value, String bounds, long minMillis, long maxMillis) {
+        long millis = value.toMillis();
+        if (millis < minMillis || millis > maxMillis) {
+            throw new IllegalArgumentException(
+                    name + " is " + value + "; it must be between " + bounds);
+        }
+    }
+
     public static StoreOptions defaults() {
         return new StoreOptions(
                 StorageOptions.defaults(),
@@ -42,109 +70,110 @@ public record StoreOptions(
                 100_000,
                 Duration.ofSeconds(2),
                 Duration.ofSeconds(30),
-                false);
+                false,
+                ReadLimits.DEFAULT,
+                Authorizer.ALLOW_ALL,
+                KvHandler.NO_METRICS);
     }
 
-    /** The same with other storage options. */
-    public StoreOptions withStorage(StorageOptions other) {
-        return with(draft -> draft.storage = other);
+    public StoreOptions withStorage(StorageOptions value) {
+        return with(draft -> draft.storage = value);
     }
 
-    /** The same, remembering the outcomes of writes for another time. */
-    public StoreOptions withSessionTtl(Duration other) {
-        return with(draft -> draft.rememberFor = other);
+    public StoreOptions withSessionTtl(Duration value) {
+        return with(draft -> draft.sessionTtl = value);
     }
 
-    /** The same with other regions to ask for. */
-    public StoreOptions withInitialRegions(InitialRegions other) {
-        return with(draft -> draft.initialRegions = other);
+    public StoreOptions withInitialRegions(InitialRegions value) {
+        return with(draft -> draft.initialRegions = value);
     }
 
-    /** The same, trusting leases for reads or not. */
-    public StoreOptions withLeaseReads(boolean other) {
-        return with(draft -> draft.leaseReads = other);
+    public StoreOptions withLeaseReads(boolean value) {
+        return with(draft -> draft.leaseReads = value);
     }
 
-    /** The same with another election timeout. */
-    public StoreOptions withElectionTimeout(Duration other) {
-        return with(draft -> draft.electionTimeout = other);
+    public StoreOptions withElectionTimeout(Duration value) {
+        return with(draft -> draft.electionTimeout = value);
     }
 
-    /** The same with another length of the log at which it is cut. */
-    public StoreOptions withSnapshotCount(long other) {
-        return with(draft -> draft.snapshotAfterEntries = other);
+    public StoreOptions withSnapshotCount(long value) {
+        return with(draft -> draft.snapshotCount = value);
     }
 
-    /** The same with another interval between heartbeats. */
-    public StoreOptions withHeartbeatInterval(Duration other) {
-        return with(draft -> draft.heartbeatInterval = other);
+    public StoreOptions withHeartbeatInterval(Duration value) {
+        return with(draft -> draft.heartbeatInterval = value);
     }
 
-    /** The same with another wait for the placement driver. */
-    public StoreOptions withJoinTimeout(Duration other) {
-        return with(draft -> draft.joinTimeout = other);
+    public StoreOptions withJoinTimeout(Duration value) {
+        return with(draft -> draft.joinTimeout = value);
     }
 
-    /** The same, starting or not with a data folder that has lost what it had confirmed. */
-    public StoreOptions withAllowDataLoss(boolean other) {
-        return with(draft -> draft.acceptsLoss = other);
+    public StoreOptions withAllowDataLoss(boolean value) {
+        return with(draft -> draft.allowDataLoss = value);
+    }
+
+    public StoreOptions withReadLimits(ReadLimits value) {
+        return with(draft -> draft.readLimits = value);
+    }
+
+    public StoreOptions withAuthorizer(Authorizer value) {
+        return with(draft -> draft.authorizer = value);
+    }
+
+    public StoreOptions withMeterRegistry(MeterRegistry value) {
+        return with(draft -> draft.meterRegistry = value);
     }
 
     private StoreOptions with(Consumer<Draft> change) {
         Draft draft = new Draft(this);
         change.accept(draft);
-        return draft.finished();
+        return draft.build();
     }
 
-    /** A copy that may still be changed. */
+    /** A mutable copy of the options. */
     private static final class Draft {
         private StorageOptions storage;
-        private Duration rememberFor;
+        private Duration sessionTtl;
         private InitialRegions initialRegions;
         private boolean leaseReads;
         private Duration electionTimeout;
-        private long snapshotAfterEntries;
+        private long snapshotCount;
         private Duration heartbeatInterval;
         private Duration joinTimeout;
-        private boolean acceptsLoss;
+        private boolean allowDataLoss;
+        private ReadLimits readLimits;
+        private Authorizer authorizer;
+        private MeterRegistry meterRegistry;
 
         Draft(StoreOptions from) {
             storage = from.storage;
-            rememberFor = from.sessionTtl;
+            sessionTtl = from.sessionTtl;
             initialRegions = from.initialRegions;
             leaseReads = from.leaseReads;
             electionTimeout = from.electionTimeout;
-            snapshotAfterEntries = from.snapshotCount;
+            snapshotCount = from.snapshotCount;
             heartbeatInterval = from.heartbeatInterval;
             joinTimeout = from.joinTimeout;
-            acceptsLoss = from.allowDataLoss;
+            allowDataLoss = from.allowDataLoss;
+            readLimits = from.readLimits;
+            authorizer = from.authorizer;
+            meterRegistry = from.meterRegistry;
         }
 
-        StoreOptions finished() {
+        StoreOptions build() {
             return new StoreOptions(
                     storage,
-                    rememberFor,
+                    sessionTtl,
                     initialRegions,
                     leaseReads,
                     electionTimeout,
-                    snapshotAfterEntries,
+                    snapshotCount,
                     heartbeatInterval,
                     joinTimeout,
-                    acceptsLoss);
-        }
-    }
-
-    public StoreOptions {
-        check("remember-writes", sessionTtl, "1 s to 1 day", 1_000, 86_400_000);
-        check("election-timeout", electionTimeout, "100 ms to 60 s", 100, 60_000);
-        check("heartbeat-interval", heartbeatInterval, "100 ms to 1 min", 100, 60_000);
-    }
-
-    private static void check(
-            String name, Duration value, String allowed, long minMillis, long maxMillis) {
-        long millis = value.toMillis();
-        if (millis < minMillis || millis > maxMillis) {
-            throw new IllegalArgumentException(name + " is " + value + ": allowed are " + allowed);
+                    allowDataLoss,
+                    readLimits,
+                    authorizer,
+                    meterRegistry);
         }
     }
 }

@@ -3,8 +3,6 @@ package io.flaredb.server;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
-import io.flaredb.server.admission.ReadLimits;
-import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.placement.GrpcPdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionException;
@@ -39,19 +37,12 @@ public final class StoreServer implements AutoCloseable {
     private static final long READY_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
 
     private final StoreNode node;
-    private final ReadPool reads;
     private final KvService keys;
     private final RpcServer server;
     private final GrpcPdClient placement;
 
-    private StoreServer(
-            StoreNode node,
-            ReadPool reads,
-            KvService keys,
-            RpcServer server,
-            GrpcPdClient placement) {
+    private StoreServer(StoreNode node, KvService keys, RpcServer server, GrpcPdClient placement) {
         this.node = node;
-        this.reads = reads;
         this.keys = keys;
         this.server = server;
         this.placement = placement;
@@ -83,10 +74,10 @@ public final class StoreServer implements AutoCloseable {
                     failed.set(true);
                 };
         StoreNode node = StoreNode.open(dataDir, options, noted);
-        ReadPool reads = new ReadPool(ReadLimits.DEFAULT);
         GrpcPdClient placement = new GrpcPdClient(placementDriver);
         EventLoops loops = new EventLoops();
-        KvService keys = new KvService(node, reads, noted, loops);
+        KvService keys =
+                new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
         RpcServer server;
         try {
             // Listening comes before joining: the real port is what gets registered. Until then
@@ -94,15 +85,14 @@ public final class StoreServer implements AutoCloseable {
             server = RpcServer.start(listen, List.of(keys), StoreNode.STOP_GRACE, loops);
         } catch (RuntimeException e) {
             placement.close();
-            reads.close();
             node.close();
             throw e;
         }
-        StoreServer started = new StoreServer(node, reads, keys, server, placement);
+        StoreServer started = new StoreServer(node, keys, server, placement);
         try {
             started.join(dataDir, options);
             server.add(node.replication());
-            server.add(new RegionService(node));
+            server.add(new RegionService(node.router(), node.changes()));
             node.start();
             // Leaders learn of a new address with their next heartbeat.
             Duration leaderless =
@@ -232,8 +222,7 @@ public final class StoreServer implements AutoCloseable {
     public void close() {
         node.handOver(); // while clients are still told who leads then
         server.stopAccepting();
-        keys.endStreams(); // each once its requests are answered
-        reads.finish(StoreNode.STOP_GRACE);
+        keys.shutdownStreams();
         node.close();
         server.close();
         placement.close();

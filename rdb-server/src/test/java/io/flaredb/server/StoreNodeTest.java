@@ -6,8 +6,8 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.Command;
-import io.flaredb.kv.command.CommandResult;
+import io.flaredb.proto.kv.CompareAndSwapRequest;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError.KindCase;
 import io.flaredb.proto.meta.Peer;
@@ -53,8 +53,8 @@ class StoreNodeTest {
             start(node);
             RegionPeer region = node.regionOf(Bytes.utf8("k"));
             assertThat(region.self().getStoreId()).isEqualTo(FakePdClient.STORE_ID);
-            node.propose(region, new Command.RawPut(Bytes.utf8("k"), Bytes.utf8("v")))
-                    .get(30, TimeUnit.SECONDS);
+            assertThat(DirectCalls.put(node, region).get(30, TimeUnit.SECONDS).hasRegionError())
+                    .isFalse();
         }
         try (StoreNode node = open()) {
             assertThat(node.identity().clusterId()).isEqualTo(placement.clusterId);
@@ -128,7 +128,7 @@ class StoreNodeTest {
                             .setRegionId(region.getId())
                             .setRegionEpoch(region.getEpoch())
                             .build();
-            assertThat(node.region(right).descriptor()).isEqualTo(region);
+            assertThat(node.router().leader(right).descriptor()).isEqualTo(region);
             assertRefused(
                     node, right.toBuilder().setClusterId(1).build(), KindCase.CLUSTER_MISMATCH);
             assertRefused(
@@ -155,12 +155,16 @@ class StoreNodeTest {
         try (StoreNode node = open()) {
             start(node);
             RegionPeer region = node.regionOf(Bytes.utf8("k"));
-            CommandResult written =
-                    node.propose(
-                                    region,
-                                    new Command.CompareAndSwap(Bytes.utf8("k"), 0, Bytes.utf8("v")))
+            CompareAndSwapRequest create =
+                    CompareAndSwapRequest.newBuilder()
+                            .setContext(DirectCalls.contextOf(region))
+                            .setKey(ByteString.copyFromUtf8("k"))
+                            .build();
+            var written =
+                    DirectCalls.execute(
+                                    node, KvMethod.COMPARE_AND_SWAP, create, DirectCalls.EMBEDDED)
                             .get(30, TimeUnit.SECONDS);
-            assertThat(written).isEqualTo(new CommandResult.Swapped(1));
+            assertThat(written.getSwapped().getVersion()).isEqualTo(1);
             await().atMost(Duration.ofSeconds(30))
                     .until(() ->
                             placement.regionHeartbeats.stream()
@@ -260,7 +264,8 @@ class StoreNodeTest {
         try (StoreNode node = open()) {
             start(node);
             assertThatThrownBy(() ->
-                            node.createReplica(placement.clusterId, ELSEWHERE, HERE, 1L << 50))
+                            node.router()
+                                    .createReplica(placement.clusterId, ELSEWHERE, HERE, 1L << 50))
                     .isInstanceOf(ChangeRefusedException.class)
                     .hasMessageContaining("has no room for");
             assertThat(node.regions()).isEmpty();
@@ -276,18 +281,19 @@ class StoreNodeTest {
         try (StoreNode node = open()) {
             start(node);
             long most = node.engine().stats().freeDiskBytes() * 2 / 3;
-            node.createReplica(placement.clusterId, first, HERE, most);
-            assertThatThrownBy(() -> node.createReplica(placement.clusterId, second, HERE, most))
+            node.router().createReplica(placement.clusterId, first, HERE, most);
+            assertThatThrownBy(() ->
+                            node.router().createReplica(placement.clusterId, second, HERE, most))
                     .isInstanceOf(ChangeRefusedException.class)
                     .hasMessageContaining("has no room for");
 
-            node.destroyReplica(placement.clusterId, first, HERE);
-            node.createReplica(placement.clusterId, second, HERE, most);
+            node.router().destroyReplica(placement.clusterId, first, HERE);
+            node.router().createReplica(placement.clusterId, second, HERE, most);
         }
     }
 
     private void assertCannotBeMade(StoreNode node, Region region, Peer self) {
-        assertThatThrownBy(() -> node.createReplica(placement.clusterId, region, self, 0))
+        assertThatThrownBy(() -> node.router().createReplica(placement.clusterId, region, self, 0))
                 .isInstanceOf(IllegalArgumentException.class);
     }
 
@@ -301,11 +307,12 @@ class StoreNodeTest {
         try (StoreNode node = open()) {
             node.join(placement, "a:1");
             assertThatThrownBy(() ->
-                            node.createReplica(
-                                    placement.clusterId,
-                                    first.toBuilder().clearPeers().build(),
-                                    other,
-                                    0))
+                            node.router()
+                                    .createReplica(
+                                            placement.clusterId,
+                                            first.toBuilder().clearPeers().build(),
+                                            other,
+                                            0))
                     .isInstanceOf(ChangeRefusedException.class);
             node.start();
             assertThat(node.regionOf(Bytes.utf8("k")).self()).isEqualTo(first.getPeers(0));
@@ -317,20 +324,19 @@ class StoreNodeTest {
         try (StoreNode node = open()) {
             start(node);
             RegionPeer region = node.regionOf(Bytes.utf8("k"));
-            Command write = new Command.RawPut(Bytes.utf8("k"), Bytes.utf8("v"));
-            var accepted = node.propose(region, write);
+            var accepted = DirectCalls.put(node, region);
 
             node.handOver();
 
-            accepted.get(30, TimeUnit.SECONDS);
-            assertThat(node.propose(region, write))
-                    .failsWithin(Duration.ZERO)
-                    .withThrowableThat()
-                    .havingCause()
-                    .isInstanceOfSatisfying(
-                            RegionException.class,
-                            e -> assertThat(e.error().hasServerIsBusy()).isTrue());
-            node.readable(region).get(30, TimeUnit.SECONDS);
+            assertThat(accepted.get(30, TimeUnit.SECONDS).hasRegionError()).isFalse();
+            assertThat(DirectCalls.put(node, region))
+                    .isCompletedWithValueMatching(
+                            response -> response.getRegionError().hasServerIsBusy());
+            assertThat(
+                            DirectCalls.get(node, region, DirectCalls.EMBEDDED)
+                                    .get(30, TimeUnit.SECONDS)
+                                    .hasValue())
+                    .isTrue();
         }
     }
 
@@ -359,7 +365,7 @@ class StoreNodeTest {
     }
 
     private static void assertRefused(StoreNode node, RegionContext context, KindCase expected) {
-        assertThatThrownBy(() -> node.region(context))
+        assertThatThrownBy(() -> node.router().leader(context))
                 .isInstanceOfSatisfying(
                         RegionException.class,
                         e -> assertThat(e.error().getKindCase()).isEqualTo(expected));

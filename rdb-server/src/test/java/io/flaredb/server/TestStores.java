@@ -54,7 +54,7 @@ public final class TestStores implements AutoCloseable {
         running.put(id, new Running(node, server));
         node.join(placement, server.address().toString());
         server.add(node.replication());
-        server.add(new RegionService(node));
+        server.add(new RegionService(node.router(), node.changes()));
         node.start();
         return node;
     }

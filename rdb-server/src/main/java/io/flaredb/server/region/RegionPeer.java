@@ -434,15 +434,19 @@ public final class RegionPeer implements RegionStateMachine.Description {
     }
 
     /**
-     * The part of a range to scan that this region holds.
+     * Checks that a range with this exclusive end key ends in this region.
      *
-     * @throws RegionException KeyNotInRegion if the range starts in another region
+     * @param endExclusive empty for the end of the key space
+     * @throws RegionException KeyNotInRegion
      */
-    public KeyRange clamp(KeyRange asked) {
-        if (!asked.startInclusive().isEmpty()) {
-            checkContains(asked.startInclusive());
+    public void checkContainsEnd(Bytes endExclusive) {
+        boolean inRegion =
+                endExclusive.equals(range.endExclusive())
+                        || (endExclusive.compareTo(range.startInclusive()) > 0
+                                && range.contains(endExclusive));
+        if (!inRegion) {
+            throw RegionErrors.keyNotInRegion(endExclusive, descriptor);
         }
-        return asked.intersect(range);
     }
 
     private static Bytes bytes(ByteString key) {

@@ -18,13 +18,16 @@ import io.flaredb.proto.region.RemovePeerResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import io.flaredb.proto.region.TransferLeaderResponse;
 import io.flaredb.raft.RaftOutcomeUnknownException;
-import io.flaredb.server.StoreNode;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.ConsistencyCheckException;
+import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.RegionRouter;
+import io.flaredb.server.request.RequestFailure;
 import io.grpc.Context;
 import io.grpc.Deadline;
+import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.security.SecureRandom;
 import java.util.concurrent.CompletionException;
@@ -43,11 +46,13 @@ public final class RegionService extends FlareRegionImplBase {
     /** How long a call without a deadline waits for a check. */
     private static final long CHECK_MINUTES = 10;
 
-    private final StoreNode node;
+    private final RegionRouter router;
+    private final ConfChangeCoordinator confChanges;
     private final SecureRandom random = new SecureRandom();
 
-    public RegionService(StoreNode node) {
-        this.node = node;
+    public RegionService(RegionRouter router, ConfChangeCoordinator confChanges) {
+        this.router = router;
+        this.confChanges = confChanges;
     }
 
     @Override
@@ -57,8 +62,8 @@ public final class RegionService extends FlareRegionImplBase {
                 out,
                 error -> TransferLeaderResponse.newBuilder().setRegionError(error).build(),
                 () -> {
-                    RegionPeer region = node.region(request.getContext());
-                    node.changes().transferLeader(region, request.getStoreId());
+                    RegionPeer region = router.leader(request.getContext());
+                    confChanges.transferLeader(region, request.getStoreId());
                     return TransferLeaderResponse.getDefaultInstance();
                 });
     }
@@ -69,9 +74,9 @@ public final class RegionService extends FlareRegionImplBase {
                 out,
                 error -> AddPeerResponse.newBuilder().setRegionError(error).build(),
                 () -> {
-                    RegionPeer region = node.region(request.getContext());
+                    RegionPeer region = router.leader(request.getContext());
                     return AddPeerResponse.newBuilder()
-                            .setRegion(node.changes().addPeer(region, request.getStoreId()))
+                            .setRegion(confChanges.addPeer(region, request.getStoreId()))
                             .build();
                 });
     }
@@ -82,9 +87,9 @@ public final class RegionService extends FlareRegionImplBase {
                 out,
                 error -> RemovePeerResponse.newBuilder().setRegionError(error).build(),
                 () -> {
-                    RegionPeer region = node.region(request.getContext());
+                    RegionPeer region = router.leader(request.getContext());
                     return RemovePeerResponse.newBuilder()
-                            .setRegion(node.changes().removePeer(region, request.getStoreId()))
+                            .setRegion(confChanges.removePeer(region, request.getStoreId()))
                             .build();
                 });
     }
@@ -95,7 +100,7 @@ public final class RegionService extends FlareRegionImplBase {
                 out,
                 error -> ComputeHashResponse.newBuilder().setRegionError(error).build(),
                 () -> {
-                    RegionPeer region = node.region(request.getContext());
+                    RegionPeer region = router.leader(request.getContext());
                     long checkId = random.nextLong();
                     begin(region, checkId);
                     return ComputeHashResponse.newBuilder()
@@ -125,7 +130,7 @@ public final class RegionService extends FlareRegionImplBase {
                 out,
                 error -> GetHashResponse.newBuilder().setRegionError(error).build(),
                 () -> {
-                    RegionPeer region = node.replica(request.getContext());
+                    RegionPeer region = router.replica(request.getContext());
                     if (request.hasPeer() && !request.getPeer().equals(region.self())) {
                         throw RegionErrors.regionNotFound(region.id().value());
                     }
@@ -164,9 +169,9 @@ public final class RegionService extends FlareRegionImplBase {
             CreateReplicaRequest request, StreamObserver<CreateReplicaResponse> out) {
         run(
                 out,
-                RegionService::unexpected,
+                null,
                 () -> {
-                    node.createReplica(
+                    router.createReplica(
                             request.getClusterId(),
                             request.getRegion(),
                             request.getPeer(),
@@ -180,34 +185,50 @@ public final class RegionService extends FlareRegionImplBase {
             DestroyReplicaRequest request, StreamObserver<DestroyReplicaResponse> out) {
         run(
                 out,
-                RegionService::unexpected,
+                null,
                 () -> {
-                    node.destroyReplica(
+                    router.destroyReplica(
                             request.getClusterId(), request.getRegion(), request.getPeer());
                     return DestroyReplicaResponse.getDefaultInstance();
                 });
     }
 
-    @SuppressWarnings("TypeParameterUnusedInFormals") // it never returns
-    private static <R> R unexpected(RegionError error) {
-        throw new IllegalArgumentException("the store refuses: " + error);
-    }
-
+    /**
+     * Runs a blocking operation on a virtual thread and completes the call with its outcome.
+     *
+     * @param errorResponse creates a response from a region error. Null if the response cannot
+     *     carry one, in which case the call fails with {@code INVALID_ARGUMENT}.
+     */
     private static <R> void run(
-            StreamObserver<R> out, Function<RegionError, R> refused, Supplier<R> work) {
-        Answer<R> answer = new Answer<>(out, refused);
+            StreamObserver<R> out,
+            @Nullable Function<RegionError, R> errorResponse,
+            Supplier<R> operation) {
         Thread.ofVirtual()
                 .name("region-change")
-                .start(() -> {
-                    try {
-                        answer.send(work.get());
-                    } catch (RuntimeException e) {
-                        try {
-                            answer.fail(e);
-                        } catch (IllegalArgumentException unexpected) {
-                            answer.fail(unexpected);
-                        }
-                    }
-                });
+                .start(() -> complete(out, errorResponse, operation));
+    }
+
+    private static <R> void complete(
+            StreamObserver<R> out,
+            @Nullable Function<RegionError, R> errorResponse,
+            Supplier<R> operation) {
+        R response;
+        try {
+            response = operation.get();
+        } catch (RuntimeException e) {
+            RegionError error = RequestFailure.regionErrorOf(e);
+            if (error == null || errorResponse == null) {
+                Status status =
+                        error == null
+                                ? GrpcStatuses.of(RequestFailure.of(e))
+                                : Status.INVALID_ARGUMENT.withDescription(
+                                        "the store rejected the request: " + error);
+                out.onError(status.asRuntimeException());
+                return;
+            }
+            response = errorResponse.apply(error);
+        }
+        out.onNext(response);
+        out.onCompleted();
     }
 }

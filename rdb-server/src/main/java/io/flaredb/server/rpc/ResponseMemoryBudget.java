@@ -3,29 +3,31 @@ package io.flaredb.server.rpc;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * The bytes of answers that are made and not on their way yet, of all connections: they wait in
- * memory as long as a client does not read, or is gone without a word. Thread-safe.
+ * Bounds the memory of unsent responses across all connections. Responses accumulate when a client
+ * stops reading or disappears without closing its connection. Thread-safe.
  */
 final class ResponseMemoryBudget {
-    private final AtomicLong bytes = new AtomicLong();
+    private final AtomicLong usedBytes = new AtomicLong();
     private final long maxBytes;
 
     /**
-     * @param maxBytes beyond which there is no room; those that are just being made come on top
+     * Creates a budget.
+     *
+     * @param maxBytes a soft limit: responses that are already being built may exceed it
      */
     ResponseMemoryBudget(long maxBytes) {
         this.maxBytes = maxBytes;
     }
 
-    boolean hasRoom() {
-        return bytes.get() < maxBytes;
+    boolean hasCapacity() {
+        return usedBytes.get() < maxBytes;
     }
 
-    void add(long more) {
-        bytes.addAndGet(more);
+    void reserve(long bytes) {
+        usedBytes.addAndGet(bytes);
     }
 
-    void remove(long less) {
-        bytes.addAndGet(-less);
+    void release(long bytes) {
+        usedBytes.addAndGet(-bytes);
     }
 }

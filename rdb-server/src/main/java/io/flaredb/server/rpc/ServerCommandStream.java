@@ -4,295 +4,313 @@ import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
-import io.flaredb.proto.kv.FlareKvGrpc.FlareKvImplBase;
+import io.flaredb.proto.kv.CommandError;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.server.request.CallerIdentity;
+import io.flaredb.server.request.KvHandler;
+import io.flaredb.server.request.RequestContext;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
+import java.util.Objects;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 
 /**
- * A client's stream of commands. Each is carried out as a call of its own would be, on the event
- * loop that has received it; the answers come from any thread and are sent by the event loop, those
- * together that are there when it comes by.
+ * Adapts one {@code BatchCommands} stream to the request handler. The stream's event loop
+ * dispatches the commands. Responses may be queued from any thread, and the event loop sends all
+ * that are ready in one message.
  *
- * <p>Bounded: the next message is taken only while fewer than {@value #MAX_IN_FLIGHT} commands are
- * without an answer and the answers that wait to be sent are small enough. They count among those
- * of the store until they leave or the stream is over.
+ * <p>The stream applies backpressure: it requests the next message only while fewer than {@value
+ * #MAX_IN_FLIGHT} commands are in flight and its unsent responses are within their limit. Unsent
+ * responses also count against the store's budget until they are sent or the stream closes.
  */
-final class ServerCommandStream implements StreamObserver<BatchCommandsRequest> {
-    /** Beyond what writes in one region can wait for, more commands only wait longer. */
+final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>, RequestContext {
+    /** Enough to saturate a region. More in-flight commands would only add latency. */
     private static final int MAX_IN_FLIGHT = 2_048;
 
-    private static final int MAX_MESSAGE_COMMANDS = 1_024;
-    private static final int MAX_MESSAGE_ANSWERS = 512;
+    private static final int MAX_COMMANDS_PER_MESSAGE = 1_024;
+    private static final int MAX_RESPONSES_PER_MESSAGE = 512;
 
-    /** A message is closed at this size; a single answer may be larger. */
+    /** The size limit of a response message. A single response may exceed it. */
     private static final int MAX_MESSAGE_BYTES = 256 * 1024;
 
-    /** Answers wait here only if the client or the network is slow. */
+    /** Reached only if the client or the network is slow. */
     private static final long MAX_UNSENT_BYTES = 32L << 20;
 
-    private final FlareKvImplBase service;
-    private final ServerCallStreamObserver<BatchCommandsResponse> out;
+    private final KvHandler handler;
+    private final ServerCallStreamObserver<BatchCommandsResponse> call;
     private final Executor loop;
     private final Thread loopThread = Thread.currentThread();
-    private final Consumer<ServerCommandStream> whenOver;
-    private final Runnable drain = this::drain;
-    private final Runnable takeMore = this::takeMore;
+    private final ResponseMemoryBudget storeBudget;
+    private final Consumer<ServerCommandStream> onClose;
 
-    private final Queue<BatchResponse> answers = new ConcurrentLinkedQueue<>();
-    private final AtomicLong unsentBytes = new AtomicLong(); // of the answers
-    private final ResponseMemoryBudget unsentOfStore;
-    private final AtomicBoolean woken = new AtomicBoolean(); // the loop will look for answers
+    // Method references, allocated once.
+    private final Runnable flush = this::flush;
+    private final Runnable requestNextMessage = this::requestNextMessage;
+    private final Executor onLoop = this::runOnLoop;
 
-    // Event loop only.
-    private int inFlight; // commands whose answer is not sent
-    private long handedOverBytes; // of answers that gRPC may have still, counted as unsent
-    private boolean asked; // for a message, which has not come
-    private boolean ending; // takes no more
-    private volatile boolean over; // read by any thread
+    private final Queue<BatchResponse> responses = new ConcurrentLinkedQueue<>();
+    private final AtomicLong unsentBytes = new AtomicLong();
+    private final AtomicBoolean flushScheduled = new AtomicBoolean();
+    private volatile boolean closed; // written only by the event loop
+
+    // Owned by the event loop.
+    private int inFlight; // commands whose response has not been passed to gRPC
+    private long bufferedByGrpcBytes; // passed to gRPC, but still counted as unsent
+    private boolean messageRequested;
+    private boolean shuttingDown;
 
     /**
-     * To be made while the call is being started, on its event loop.
+     * Must be called on the call's event loop while gRPC is starting the call.
      *
-     * @param loop that event loop
-     * @param unsentOfStore where its answers count too
+     * @param loop the call's event loop
+     * @param onClose called at least once when the stream has closed
      */
     ServerCommandStream(
-            FlareKvImplBase service,
-            ServerCallStreamObserver<BatchCommandsResponse> out,
+            KvHandler handler,
+            ServerCallStreamObserver<BatchCommandsResponse> call,
             Executor loop,
-            ResponseMemoryBudget unsentOfStore,
-            Consumer<ServerCommandStream> whenOver) {
-        this.service = service;
-        this.out = out;
+            ResponseMemoryBudget storeBudget,
+            Consumer<ServerCommandStream> onClose) {
+        this.handler = handler;
+        this.call = call;
         this.loop = loop;
-        this.unsentOfStore = unsentOfStore;
-        this.whenOver = whenOver;
-        out.disableAutoRequest();
-        out.setOnReadyThreshold(MAX_MESSAGE_BYTES);
-        out.setOnReadyHandler(drain);
-        out.setOnCancelHandler(this::gone);
-        out.setOnCloseHandler(this::gone); // also where gRPC ends it, say for a broken message
-        takeMore();
+        this.storeBudget = storeBudget;
+        this.onClose = onClose;
+        call.disableAutoRequest();
+        call.setOnReadyThreshold(MAX_MESSAGE_BYTES);
+        call.setOnReadyHandler(flush);
+        call.setOnCancelHandler(this::onCallClosed);
+        call.setOnCloseHandler(this::onCallClosed); // also if gRPC rejects a malformed message
+        requestNextMessage();
     }
 
-    private void takeMore() {
-        if (!asked && !ending && !over && inFlight < MAX_IN_FLIGHT && hasRoomHere()) {
-            asked = true;
-            out.request(1);
-        }
+    @Override
+    public CallerIdentity caller() {
+        return CallerIdentity.ANONYMOUS;
     }
 
-    /** Whether the answers that wait to be sent leave room for more that may be large. */
-    boolean hasRoom() {
-        return hasRoomHere() && unsentOfStore.hasRoom();
+    @Override
+    public boolean isCancelled() {
+        return closed;
     }
 
-    private boolean hasRoomHere() {
-        return unsentBytes.get() < MAX_UNSENT_BYTES;
+    @Override
+    public boolean hasResponseCapacity() {
+        return isBelowUnsentLimit() && storeBudget.hasCapacity();
     }
 
-    /** Whether nobody waits for its answers any more. */
-    boolean isOver() {
-        return over;
+    /** The event loop runs a task only after it has dispatched the whole current message. */
+    @Override
+    public Executor writeExecutor() {
+        return loop;
+    }
+
+    @Override
+    public Executor memoryReadExecutor() {
+        return onLoop;
     }
 
     @Override
     public void onNext(BatchCommandsRequest message) {
-        asked = false;
-        if (over) {
+        messageRequested = false;
+        if (closed) {
             return;
         }
-        if (message.getCommandsCount() > MAX_MESSAGE_COMMANDS) {
-            over = true;
-            whenOver.accept(this);
-            out.onError(
+        int count = message.getCommandsCount();
+        if (count > MAX_COMMANDS_PER_MESSAGE) {
+            markClosed();
+            call.onError(
                     Status.INVALID_ARGUMENT
                             .withDescription(
-                                    "a message has "
-                                            + message.getCommandsCount()
-                                            + " commands: allowed are at most "
-                                            + MAX_MESSAGE_COMMANDS)
+                                    "a message has %d commands; the maximum is %d"
+                                            .formatted(count, MAX_COMMANDS_PER_MESSAGE))
                             .asRuntimeException());
             return;
         }
-        inFlight += message.getCommandsCount();
-        for (int i = 0; i < message.getCommandsCount(); i++) {
-            carryOut(message.getCommands(i));
+        inFlight += count;
+        for (int i = 0; i < count; i++) {
+            BatchCommand command = message.getCommands(i);
+            KvMethod<?, ?> method = KvMethod.of(command);
+            if (method == null) { // possibly from a newer client
+                sendError(
+                        command.getId(),
+                        Status.UNIMPLEMENTED.withDescription(
+                                "the command has no request that this store supports"));
+            } else {
+                dispatch(method, command);
+            }
         }
-        // Not at once: what is answered leaves first, so that the client works on it meanwhile.
-        later(takeMore);
+        // Deferred so that ready responses are sent first and the client can process them
+        // meanwhile.
+        schedule(requestNextMessage);
     }
 
-    private void carryOut(BatchCommand command) {
-        long id = command.getId();
-        switch (command.getRequestCase()) {
-            case RAW_PUT ->
-                    service.rawPut(
-                            command.getRawPut(), answer(id, (to, answer) -> to.setRawPut(answer)));
-            case RAW_GET ->
-                    service.rawGet(
-                            command.getRawGet(), answer(id, (to, answer) -> to.setRawGet(answer)));
-            case RAW_DELETE ->
-                    service.rawDelete(
-                            command.getRawDelete(),
-                            answer(id, (to, answer) -> to.setRawDelete(answer)));
-            case COMPARE_AND_SWAP ->
-                    service.compareAndSwap(
-                            command.getCompareAndSwap(),
-                            answer(id, (to, answer) -> to.setCompareAndSwap(answer)));
-            case COMPARE_AND_DELETE ->
-                    service.compareAndDelete(
-                            command.getCompareAndDelete(),
-                            answer(id, (to, answer) -> to.setCompareAndDelete(answer)));
-            case CAS_GET ->
-                    service.casGet(
-                            command.getCasGet(), answer(id, (to, answer) -> to.setCasGet(answer)));
-            case CAS_PUT, REQUEST_NOT_SET -> // or of a newer client
-                    answer(id, (to, answer) -> {})
-                            .onError(
-                                    Status.UNIMPLEMENTED
-                                            .withDescription("no request that is known here")
-                                            .asRuntimeException());
-        }
+    private <Q, R> void dispatch(KvMethod<Q, R> method, BatchCommand command) {
+        KvMethod.Batching<Q, R> batching = Objects.requireNonNull(method.batching());
+        handler.execute(
+                method,
+                batching.unwrapRequest(command),
+                this,
+                new StreamResponder<>(this, command.getId(), batching));
     }
 
-    private <R> CommandAnswer<R> answer(long id, BiConsumer<BatchResponse.Builder, R> packing) {
-        return new CommandAnswer<>(this, id, packing);
+    /** The client has cancelled the stream. {@link #onCallClosed} follows. */
+    @Override
+    public void onError(Throwable failure) {
+        shuttingDown = true;
     }
 
-    /** Sends an answer soon. Any thread. */
-    void answer(BatchResponse answer) {
-        int bytes = answer.getSerializedSize();
-        unsentBytes.addAndGet(bytes);
-        unsentOfStore.add(bytes);
-        answers.add(answer);
-        if (!woken.get() && woken.compareAndSet(false, true)) {
-            later(drain);
+    /** The client has half-closed the stream and is waiting for the remaining responses. */
+    @Override
+    public void onCompleted() {
+        beginShutdown();
+    }
+
+    /** Queues a response. May be called from any thread. */
+    void send(BatchResponse response) {
+        int sizeBytes = response.getSerializedSize();
+        unsentBytes.addAndGet(sizeBytes);
+        storeBudget.reserve(sizeBytes);
+        responses.add(response);
+        if (!flushScheduled.get() && flushScheduled.compareAndSet(false, true)) {
+            schedule(flush);
         }
     }
 
-    /** The event loop that the stream's messages come on. */
-    Executor loop() {
-        return loop;
+    /** Queues an error for one command. May be called from any thread. */
+    void sendError(long commandId, Status status) {
+        CommandError.Builder error =
+                CommandError.newBuilder()
+                        .setCode(status.getCode().value())
+                        .setMessage(Objects.requireNonNullElse(status.getDescription(), ""));
+        send(BatchResponse.newBuilder().setId(commandId).setError(error).build());
     }
 
-    /** Runs something that does not block on the event loop. Any thread. */
-    void onLoop(Runnable task) {
+    /**
+     * Stops reading, and completes the stream after its in-flight commands. May be called from any
+     * thread.
+     */
+    void shutdown() {
+        runOnLoop(this::beginShutdown);
+    }
+
+    private void requestNextMessage() {
+        if (!messageRequested
+                && !shuttingDown
+                && !closed
+                && inFlight < MAX_IN_FLIGHT
+                && isBelowUnsentLimit()) {
+            messageRequested = true;
+            call.request(1);
+        }
+    }
+
+    private boolean isBelowUnsentLimit() {
+        return unsentBytes.get() < MAX_UNSENT_BYTES;
+    }
+
+    private void runOnLoop(Runnable task) {
         if (Thread.currentThread() == loopThread) {
             task.run();
-            return;
+        } else {
+            schedule(task);
         }
-        later(task);
     }
 
-    private void later(Runnable task) {
+    private void schedule(Runnable task) {
         try {
             loop.execute(task);
         } catch (RejectedExecutionException e) {
-            drop(); // the server is closed, and the connection with it
+            discardResponses(); // the server has stopped and closed the connection
         }
     }
 
-    private void drain() {
-        woken.set(false); // before looking: who comes later wakes the loop again
-        noteSent();
-        while (!over && out.isReady() && !answers.isEmpty()) {
-            out.onNext(nextMessage());
+    private void flush() {
+        flushScheduled.set(
+                false); // before polling, so that a later response schedules another flush
+        releaseIfSent();
+        while (!closed && call.isReady() && !responses.isEmpty()) {
+            call.onNext(nextMessage());
         }
-        noteSent();
-        if (over) {
-            drop(); // what was still under way
+        releaseIfSent();
+        if (closed) {
+            discardResponses();
             return;
         }
-        later(takeMore);
-        endIfDone();
+        schedule(requestNextMessage);
+        completeIfDrained();
     }
 
     private BatchCommandsResponse nextMessage() {
         BatchCommandsResponse.Builder message = BatchCommandsResponse.newBuilder();
-        int bytes = 0;
-        while (message.getResponsesCount() < MAX_MESSAGE_ANSWERS) {
-            BatchResponse next = answers.peek(); // no one else takes any while the stream goes on
+        int sizeBytes = 0;
+        while (message.getResponsesCount() < MAX_RESPONSES_PER_MESSAGE) {
+            BatchResponse next =
+                    responses.peek(); // only this thread polls while the stream is open
             if (next == null
-                    || (bytes > 0 && bytes + next.getSerializedSize() > MAX_MESSAGE_BYTES)) {
+                    || (sizeBytes > 0
+                            && sizeBytes + next.getSerializedSize() > MAX_MESSAGE_BYTES)) {
                 break;
             }
-            answers.poll();
+            responses.poll();
             message.addResponses(next);
-            bytes += next.getSerializedSize();
+            sizeBytes += next.getSerializedSize();
         }
         inFlight -= message.getResponsesCount();
-        handedOverBytes += bytes;
+        bufferedByGrpcBytes += sizeBytes;
         return message.build();
     }
 
-    /** A client that does not read leaves all in gRPC's hands, and in memory. */
-    private void noteSent() {
-        if (out.isReady()) {
-            forgetHandedOver();
+    /** While the call is not ready, gRPC still holds the responses in memory. */
+    private void releaseIfSent() {
+        if (call.isReady()) {
+            releaseBufferedByGrpc();
         }
     }
 
-    private void forgetHandedOver() {
-        left(handedOverBytes);
-        handedOverBytes = 0;
+    private void releaseBufferedByGrpc() {
+        release(bufferedByGrpcBytes);
+        bufferedByGrpcBytes = 0;
     }
 
-    private void left(long bytes) {
-        unsentBytes.addAndGet(-bytes);
-        unsentOfStore.remove(bytes);
+    private void release(long sizeBytes) {
+        unsentBytes.addAndGet(-sizeBytes);
+        storeBudget.release(sizeBytes);
     }
 
-    /** Forgets the answers that wait: nobody takes them. */
-    private void drop() {
-        for (BatchResponse next = answers.poll(); next != null; next = answers.poll()) {
-            left(next.getSerializedSize());
+    private void discardResponses() {
+        for (BatchResponse next = responses.poll(); next != null; next = responses.poll()) {
+            release(next.getSerializedSize());
         }
     }
 
-    /** Takes no more, and ends the stream once what was taken is answered. Any thread. */
-    void end() {
-        onLoop(this::endSoon);
+    private void beginShutdown() {
+        shuttingDown = true;
+        completeIfDrained();
     }
 
-    private void endSoon() {
-        ending = true;
-        endIfDone();
-    }
-
-    private void endIfDone() {
-        if (ending && !over && inFlight == 0) {
-            over = true;
-            whenOver.accept(this);
-            out.onCompleted();
+    private void completeIfDrained() {
+        if (shuttingDown && !closed && inFlight == 0) {
+            markClosed();
+            call.onCompleted();
         }
     }
 
-    private void gone() {
-        over = true;
-        whenOver.accept(this);
-        forgetHandedOver();
-        drop(); // what is still under way adds a few, which are dropped as they come
+    private void onCallClosed() {
+        markClosed();
+        releaseBufferedByGrpc();
+        discardResponses(); // flush() discards the responses of commands that are still in flight
     }
 
-    /** The client has broken the stream: {@link #gone} follows. */
-    @Override
-    public void onError(Throwable failure) {
-        ending = true;
-    }
-
-    /** The client sends no more, and waits for answers. */
-    @Override
-    public void onCompleted() {
-        endSoon();
+    private void markClosed() {
+        closed = true;
+        onClose.accept(this);
     }
 }

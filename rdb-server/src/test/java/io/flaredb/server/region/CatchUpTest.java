@@ -45,7 +45,9 @@ class CatchUpTest {
                     public void createReplica(Region region, Peer peer) {
                         asked.add(peer);
                         if (asked.size() > 1) {
-                            stores.node(2).createReplica(stores.clusterId(), region, peer, 0);
+                            stores.node(2)
+                                    .router()
+                                    .createReplica(stores.clusterId(), region, peer, 0);
                         }
                     }
 

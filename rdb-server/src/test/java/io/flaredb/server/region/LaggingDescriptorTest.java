@@ -49,7 +49,7 @@ class LaggingDescriptorTest {
         stores.start(2);
         RegionPeer leader = stores.leader();
         leader.beginHandOver(Duration.ZERO); // nothing is proposed: neither are descriptors
-        stores.node(2).createReplica(stores.clusterId(), leader.descriptor(), VOTER, 0);
+        stores.node(2).router().createReplica(stores.clusterId(), leader.descriptor(), VOTER, 0);
         await().atMost(TestStores.DEADLINE)
                 .until(() -> isDone(leader.group().addPeer(PeerRegistry.raftPeer(VOTER))));
         assertThat(leader.descriptor().getPeersList()).doesNotContain(VOTER);
@@ -104,10 +104,12 @@ class LaggingDescriptorTest {
                 .until(() -> voter.group().members().voters().size() == 2);
         Region before = stores.leader().descriptor();
         Peer other = VOTER.toBuilder().setId(8).build();
-        assertThatThrownBy(() -> stores.node(2).createReplica(stores.clusterId(), before, other, 0))
+        assertThatThrownBy(() ->
+                        stores.node(2).router().createReplica(stores.clusterId(), before, other, 0))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("has peer 7 on this store already");
-        assertThatThrownBy(() -> stores.node(2).destroyReplica(stores.clusterId(), before, VOTER))
+        assertThatThrownBy(() ->
+                        stores.node(2).router().destroyReplica(stores.clusterId(), before, VOTER))
                 .isInstanceOf(IllegalArgumentException.class);
         assertThat(stores.node(2).regions()).containsExactly(voter);
         stores.leader().endHandOver();

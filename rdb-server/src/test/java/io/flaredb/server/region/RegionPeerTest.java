@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.RegionError.KindCase;
@@ -17,6 +16,7 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
@@ -76,14 +76,12 @@ class RegionPeerTest {
     }
 
     @Test
-    void clampsARangeToWhatItHolds() {
-        assertThat(peer.clamp(KeyRange.ALL))
-                .isEqualTo(new KeyRange(Bytes.utf8("b"), Bytes.utf8("d")));
-        assertThat(peer.clamp(new KeyRange(Bytes.utf8("c"), Bytes.utf8("x"))))
-                .isEqualTo(new KeyRange(Bytes.utf8("c"), Bytes.utf8("d")));
-        assertRefused(
-                () -> peer.clamp(new KeyRange(Bytes.utf8("a"), Bytes.utf8("c"))),
-                KindCase.KEY_NOT_IN_REGION);
+    void acceptsOnlyRangeEndsWithinTheRegion() {
+        peer.checkContainsEnd(Bytes.utf8("c"));
+        peer.checkContainsEnd(Bytes.utf8("d"));
+        for (String end : List.of("a", "b", "da", "")) {
+            assertRefused(() -> peer.checkContainsEnd(Bytes.utf8(end)), KindCase.KEY_NOT_IN_REGION);
+        }
     }
 
     @Test

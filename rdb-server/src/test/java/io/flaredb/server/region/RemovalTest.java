@@ -4,9 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.Command;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.TestStores;
 import java.nio.file.Path;
@@ -55,13 +54,12 @@ class RemovalTest {
 
     /** Again and again until one is done: on a busy machine a leader may lose its place. */
     private void assertTakesWrites() {
-        Command put = new Command.RawPut(Bytes.utf8("k"), Bytes.utf8("v"));
         await().atMost(TestStores.DEADLINE)
                 .until(() -> {
                     RegionPeer leading = stores.leader();
-                    return !stores.node(leading.self().getStoreId())
-                            .propose(leading, put)
-                            .handle((outcome, failure) -> failure != null)
+                    return DirectCalls.put(stores.node(leading.self().getStoreId()), leading)
+                            .handle((response, failure) ->
+                                    failure == null && !response.hasRegionError())
                             .join();
                 });
     }

@@ -158,8 +158,8 @@ class IdempotentWriteTest {
         for (long start : new long[] {tooLate(), 1L << 62, -1}) {
             RequestId late = id(1).toBuilder().setSessionStartMs(start).build();
             assertThatThrownBy(() -> swap(late, 0, "one"))
-                    .hasMessageContaining("INVALID_ARGUMENT: session start of the request id is")
-                    .hasMessageContaining("allowed are 0 to ");
+                    .hasMessageContaining("INVALID_ARGUMENT: session start of the request ID is")
+                    .hasMessageContaining("the maximum is ");
             assertThatThrownBy(() -> resolve(late)).hasMessageContaining("INVALID_ARGUMENT");
         }
     }
@@ -261,7 +261,7 @@ class IdempotentWriteTest {
     void aBatchThatCannotBeIsRefused() {
         assertThatThrownBy(this::batch).hasMessageContaining("batch is empty");
         assertThatThrownBy(() -> batch(on("key", 1)))
-                .hasMessageContaining("the operation on key \"key\" says nothing");
+                .hasMessageContaining("the operation on key \"key\" has no change");
         CasOperation.Builder check = on("key", 0).setCheck(CasCheck.getDefaultInstance());
         swap(id(1), 0, "one");
         long before = store.node().engine().appliedIndex(region());

@@ -239,7 +239,7 @@ class KvServiceTest {
         assertThat(rawGet(KEY).getValue().size()).isEqualTo(4 << 20);
         assertInvalid(
                 () -> kv.rawScan(RawScanRequest.newBuilder().setContext(context).build()),
-                "scan limit is 0: allowed are 1 to 10000");
+                "scan limit is 0; it must be between 1 and 10000");
     }
 
     @Test

@@ -50,7 +50,8 @@ class RegionServiceTest {
         Ending ending = new Ending();
         try (ServedStore store = new ServedStore(dataDir, ReadLimits.DEFAULT, failure -> {});
                 ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor()) {
-            RegionService service = new RegionService(store.node());
+            RegionService service =
+                    new RegionService(store.node().router(), store.node().changes());
             GetHashRequest neverStarted =
                     GetHashRequest.newBuilder().setContext(store.context()).setCheckId(9).build();
             Context.current()
@@ -70,7 +71,7 @@ class RegionServiceTest {
     void doesNotAnswerForAnotherStore() throws Exception {
         Ending ending = new Ending();
         try (ServedStore store = new ServedStore(dataDir, ReadLimits.DEFAULT, failure -> {})) {
-            new RegionService(store.node())
+            new RegionService(store.node().router(), store.node().changes())
                     .getHash(
                             GetHashRequest.newBuilder()
                                     .setContext(store.context())

@@ -4,17 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.proto.kv.FlareKvGrpc;
-import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.proto.kv.RawPutRequest;
-import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.server.DirectCalls;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.region.RegionPeer;
-import io.grpc.stub.StreamObserver;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -24,7 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Reads that were let through and still wait when the replica they are for is removed. */
 @Timeout(60)
 class RemovedRegionTest {
-    private static final ByteString KEY = ByteString.copyFromUtf8("key");
+    private static final ByteString KEY = ByteString.copyFromUtf8("k");
 
     @TempDir Path dataDir;
     private final CountDownLatch busy = new CountDownLatch(1);
@@ -51,47 +48,10 @@ class RemovedRegionTest {
         store.close();
     }
 
-    private void keepReadThreadBusy() {
-        store.reads()
-                .submit(() -> {
-                    try {
-                        busy.await(60, TimeUnit.SECONDS);
-                    } catch (InterruptedException e) {
-                        Thread.currentThread().interrupt();
-                    }
-                });
-    }
-
-    private CompletableFuture<RawGetResponse> get(RegionContext context) {
-        CompletableFuture<RawGetResponse> answered = new CompletableFuture<>();
-        StreamObserver<RawGetResponse> out =
-                new StreamObserver<>() {
-                    @Override
-                    public void onNext(RawGetResponse response) {
-                        answered.complete(response);
-                    }
-
-                    @Override
-                    public void onError(Throwable cause) {
-                        answered.completeExceptionally(cause);
-                    }
-
-                    @Override
-                    public void onCompleted() {}
-                };
-        new ReadCalls(store.node(), store.reads(), failure -> {})
-                .rawGet(
-                        RawGetRequest.newBuilder().setContext(context).setKey(KEY).build(),
-                        new Answer<>(
-                                out,
-                                error ->
-                                        RawGetResponse.newBuilder().setRegionError(error).build()));
-        return answered;
-    }
-
     private void removeReplica() {
         RegionPeer replica = store.node().regions().iterator().next();
         store.node()
+                .router()
                 .destroyReplica(
                         store.node().identity().clusterId(),
                         replica.descriptor().toBuilder().clearPeers().build(),
@@ -100,9 +60,10 @@ class RemovedRegionTest {
 
     @Test
     void areRefusedRatherThanAnsweredThatThereIsNothing() {
-        RegionContext context = store.context();
-        keepReadThreadBusy();
-        CompletableFuture<RawGetResponse> waiting = get(context);
+        RegionPeer region = store.node().regions().iterator().next();
+        DirectCalls.blockReadThread(store.node(), busy);
+        CompletableFuture<RawGetResponse> waiting =
+                DirectCalls.get(store.node(), region, DirectCalls.EMBEDDED);
         removeReplica();
         busy.countDown();
 

@@ -5,9 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
-import io.flaredb.proto.kv.FlareKvGrpc.FlareKvImplBase;
 import io.flaredb.proto.kv.RawGetResponse;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.StoreOptions;
+import java.nio.file.Path;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -17,12 +22,25 @@ class ResponseMemoryBudgetTest {
 
     private final ResponseMemoryBudget unsent = new ResponseMemoryBudget(MAX_BYTES);
     private final FakeCall<BatchCommandsResponse> slow = new FakeCall<>();
-    private final ServerCommandStream ofSlow = stream(slow);
-    private final ServerCommandStream other = stream(new FakeCall<>());
+    @TempDir Path dataDir;
+    private StoreNode node;
+    private ServerCommandStream ofSlow;
+    private ServerCommandStream other;
+
+    @BeforeEach
+    void open() {
+        node = StoreNode.open(dataDir, StoreOptions.defaults(), _ -> {});
+        ofSlow = stream(slow);
+        other = stream(new FakeCall<>());
+    }
+
+    @AfterEach
+    void close() {
+        node.close();
+    }
 
     private ServerCommandStream stream(FakeCall<BatchCommandsResponse> out) {
-        return new ServerCommandStream(
-                new FlareKvImplBase() {}, out, Runnable::run, unsent, over -> {});
+        return new ServerCommandStream(node.handler(), out, Runnable::run, unsent, over -> {});
     }
 
     private static BatchResponse large() {
@@ -35,26 +53,26 @@ class ResponseMemoryBudgetTest {
     @Test
     void ofASlowStreamLeaveNoRoomInOthersUntilTheyAreTaken() {
         slow.ready = false;
-        ofSlow.answer(large());
-        assertThat(other.hasRoom()).isFalse();
+        ofSlow.send(large());
+        assertThat(other.hasResponseCapacity()).isFalse();
 
         slow.ready = true;
         slow.onReady.run();
 
-        assertThat(other.hasRoom()).isTrue();
+        assertThat(other.hasResponseCapacity()).isTrue();
     }
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     void ofABrokenStreamLeaveRoomAlsoThoseThatCameLate(boolean byClient) {
         slow.ready = false;
-        ofSlow.answer(large());
-        assertThat(other.hasRoom()).isFalse();
+        ofSlow.send(large());
+        assertThat(other.hasResponseCapacity()).isFalse();
 
         (byClient ? slow.onCancel : slow.onClose).run(); // the latter where gRPC ended it
 
-        assertThat(other.hasRoom()).isTrue();
-        ofSlow.answer(large());
-        assertThat(other.hasRoom()).isTrue();
+        assertThat(other.hasResponseCapacity()).isTrue();
+        ofSlow.send(large());
+        assertThat(other.hasResponseCapacity()).isTrue();
     }
 }

@@ -11,7 +11,6 @@ import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.admission.ReadLimits;
-import io.flaredb.server.admission.ReadPool;
 import io.grpc.ManagedChannel;
 import io.grpc.ManagedChannelBuilder;
 import java.nio.file.Path;
@@ -22,7 +21,6 @@ import java.util.function.Consumer;
 /** A store that leads its only region, served over a real socket, and a connection to it. */
 final class ServedStore implements AutoCloseable {
     private final StoreNode node;
-    private final ReadPool reads;
     private final KvService service;
     private final RpcServer server;
     private final ManagedChannel channel;
@@ -42,13 +40,12 @@ final class ServedStore implements AutoCloseable {
             StoreOptions options,
             ReadLimits limits,
             Consumer<Throwable> onFatal) {
-        node = StoreNode.open(dataDir, options, onFatal);
+        node = StoreNode.open(dataDir, options.withReadLimits(limits), onFatal);
         node.join(placement, "127.0.0.1:1");
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
-        reads = new ReadPool(limits);
         EventLoops loops = new EventLoops();
-        service = new KvService(node, reads, onFatal, loops);
+        service = new KvService(node.handler(), limits.maxUnsentBytes(), loops);
         server =
                 RpcServer.start(
                         HostAndPort.parse("127.0.0.1:0"),
@@ -64,10 +61,6 @@ final class ServedStore implements AutoCloseable {
 
     StoreNode node() {
         return node;
-    }
-
-    ReadPool reads() {
-        return reads;
     }
 
     KvService service() {
@@ -96,7 +89,6 @@ final class ServedStore implements AutoCloseable {
     public void close() {
         channel.shutdownNow();
         server.close();
-        reads.close();
         node.close();
     }
 }

@@ -294,7 +294,7 @@ class ServerCommandStreamTest {
 
         assertThatThrownBy(() -> stream.end.get(60, TimeUnit.SECONDS))
                 .isInstanceOf(ExecutionException.class)
-                .hasMessageContaining("allowed are at most 1024");
+                .hasMessageContaining("the maximum is 1024");
         assertThat(new Stream(false).ask(get(1, KEY)).hasRawGet()).isTrue();
     }
 
@@ -345,7 +345,7 @@ class ServerCommandStreamTest {
         stream.ask(put(1, KEY, VALUE));
 
         store.server().stopAccepting();
-        store.service().endStreams();
+        store.service().shutdownStreams();
 
         stream.end.get(60, TimeUnit.SECONDS);
     }

@@ -1,0 +1,76 @@
+package io.flaredb.server.admission;
+
+import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.NotWritableException;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.function.Function;
+
+/**
+ * Admits client writes to the Raft log while the store has enough disk space and memory.
+ * Thread-safe.
+ */
+public final class WriteAdmission {
+    /** Proposes a write immediately, for callers that have no other writes to batch with it. */
+    public static final Executor UNBATCHED = Runnable::run;
+
+    /**
+     * The memory budget for in-flight writes of all regions. It is a small fraction of the heap
+     * because a write is held several times: as a request, as a log entry and once per follower.
+     */
+    private static final long MAX_IN_FLIGHT_BYTES =
+            Math.min(64L << 20, Runtime.getRuntime().maxMemory() / 16);
+
+    private final StorageEngine engine;
+    private final RequestMemoryBudget budget = new RequestMemoryBudget(MAX_IN_FLIGHT_BYTES);
+
+    public WriteAdmission(StorageEngine engine) {
+        this.engine = engine;
+    }
+
+    /**
+     * Proposes a client command. Never blocks. The caller must have checked that the region
+     * contains the command's keys.
+     *
+     * @param executor submits the proposal and completes the future. Commands that are queued
+     *     before it runs share one log entry.
+     * @param toResult converts the apply result; an exception fails the future
+     * @return completes when the command is durable on a majority and applied. Fails with {@link
+     *     RegionException} if the command had no effect; after any other failure of the proposal
+     *     its outcome is unknown.
+     * @throws NotWritableException if the disk is nearly full
+     * @throws RegionException ServerIsBusy, if the memory budget is exhausted or admission is
+     *     closed
+     */
+    public <R> CompletableFuture<R> propose(
+            RegionPeer region,
+            RaftCommand.ClientCommand command,
+            Executor executor,
+            Function<ApplyResult, R> toResult) {
+        // ResolveWrite may use reserved disk space, so that clients can still learn their outcomes.
+        if (!(command instanceof RaftCommand.ResolveWrite) || !engine.replicas().isOnReserve()) {
+            engine.replicas().refuseIfFull();
+        }
+        int sizeBytes = RaftCommandCodec.sizeOf(command);
+        if (!budget.enter(sizeBytes)) {
+            throw RegionErrors.serverIsBusy();
+        }
+        return region.propose(command, executor, () -> budget.leave(sizeBytes), toResult);
+    }
+
+    /** Rejects all further writes. Writes that are in flight continue. */
+    public void close() {
+        budget.close();
+    }
+
+    /** Returns whether no writes are in flight. */
+    public boolean isIdle() {
+        return budget.isEmpty();
+    }
+}

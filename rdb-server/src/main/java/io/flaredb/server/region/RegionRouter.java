@@ -1,0 +1,92 @@
+package io.flaredb.server.region;
+
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.storage.RegionId;
+import java.util.function.LongSupplier;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Finds the peer that a request addresses and rejects misrouted requests. A store serves requests
+ * before it has joined a cluster; until then it has no regions. Thread-safe.
+ */
+public final class RegionRouter {
+    private final LongSupplier clusterId;
+    private final Supplier<@Nullable PeerRegistry> peers;
+
+    /**
+     * Creates a router.
+     *
+     * @param clusterId supplies the store's cluster ID, or 0 if it has never joined a cluster
+     * @param peers supplies the store's peers, or null until it has joined
+     */
+    public RegionRouter(LongSupplier clusterId, Supplier<@Nullable PeerRegistry> peers) {
+        this.clusterId = clusterId;
+        this.peers = peers;
+    }
+
+    /**
+     * Returns this store's peer of a region, regardless of its role and epoch.
+     *
+     * @throws RegionException ClusterMismatch or RegionNotFound
+     */
+    public RegionPeer replica(RegionContext target) {
+        checkCluster(target.getClusterId());
+        PeerRegistry registry = peers.get();
+        RegionPeer peer =
+                registry == null ? null : registry.find(new RegionId(target.getRegionId()));
+        if (peer == null) {
+            throw RegionErrors.regionNotFound(target.getRegionId());
+        }
+        return peer;
+    }
+
+    /**
+     * Returns this store's peer of a region if it is the leader and has the requested epoch.
+     *
+     * @throws RegionException ClusterMismatch, RegionNotFound, NotLeader or EpochNotMatch
+     */
+    public RegionPeer leader(RegionContext target) {
+        RegionPeer peer = replica(target);
+        peer.checkLeads(); // first, because a lagging follower has a stale epoch
+        peer.checkEpoch(target.getRegionEpoch());
+        return peer;
+    }
+
+    /**
+     * Creates a replica at the request of a region's leader. See {@link PeerRegistry#create}.
+     *
+     * @throws RegionException ClusterMismatch
+     */
+    public void createReplica(long requestClusterId, Region region, Peer peer, long sizeBytes) {
+        checkCluster(requestClusterId);
+        registry().create(region, peer, sizeBytes);
+    }
+
+    /**
+     * Deletes a replica at the request of a region's leader. See {@link PeerRegistry#remove}.
+     *
+     * @throws RegionException ClusterMismatch
+     */
+    public void destroyReplica(long requestClusterId, Region region, Peer peer) {
+        checkCluster(requestClusterId);
+        registry().remove(region, peer);
+    }
+
+    private PeerRegistry registry() {
+        PeerRegistry registry = peers.get();
+        if (registry == null) {
+            throw new IllegalStateException("the store has not joined a cluster yet");
+        }
+        return registry;
+    }
+
+    private void checkCluster(long requestClusterId) {
+        long own = clusterId.getAsLong();
+        if (requestClusterId != 0 && own != 0 && requestClusterId != own) {
+            throw RegionErrors.clusterMismatch(own);
+        }
+    }
+}

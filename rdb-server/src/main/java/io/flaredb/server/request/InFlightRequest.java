@@ -1,0 +1,37 @@
+package io.flaredb.server.request;
+
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionError;
+
+/**
+ * A request that has not completed yet. Every request completes through this class, which records
+ * its metrics and notifies its responder. It does not retain the request message.
+ */
+record InFlightRequest<R>(
+        KvMethod<?, R> method,
+        RequestContext context,
+        Responder<R> responder,
+        RequestMetrics metrics,
+        long startNanos) {
+
+    void succeed(R response) {
+        metrics.recordSuccess(method, startNanos);
+        responder.respond(response);
+    }
+
+    /** Completes the request with the region error or failure that an exception represents. */
+    void fail(Throwable exception) {
+        RegionError error = RequestFailure.regionErrorOf(exception);
+        if (error == null) {
+            fail(RequestFailure.of(exception));
+            return;
+        }
+        metrics.recordError(method, error.getKindCase(), startNanos);
+        responder.respond(method.errorResponse(error));
+    }
+
+    void fail(RequestFailure failure) {
+        metrics.recordError(method, failure.code(), startNanos);
+        responder.fail(failure);
+    }
+}

@@ -1,0 +1,75 @@
+package io.flaredb.server.request;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
+import java.util.List;
+
+/**
+ * The keys that an operation accesses. It drives both authorization and the region bounds check.
+ */
+sealed interface KeyScope {
+    static KeyScope of(Bytes key) {
+        return new Keys(List.of(key));
+    }
+
+    /** Returns the ranges to authorize. */
+    List<KeyRange> ranges();
+
+    /**
+     * Checks that the region can serve the operation.
+     *
+     * @throws RegionException KeyNotInRegion
+     */
+    void checkWithin(RegionPeer region);
+
+    /** Individual keys, all of which must be in the region. */
+    record Keys(List<Bytes> keys) implements KeyScope {
+        @Override
+        public List<KeyRange> ranges() {
+            return keys.stream().map(key -> new KeyRange(key, key.next())).toList();
+        }
+
+        @Override
+        public void checkWithin(RegionPeer region) {
+            for (int i = 0; i < keys.size(); i++) {
+                region.checkContains(keys.get(i));
+            }
+        }
+    }
+
+    /** A range that must be entirely in the region. */
+    record WholeRange(KeyRange range) implements KeyScope {
+        @Override
+        public List<KeyRange> ranges() {
+            return List.of(range);
+        }
+
+        @Override
+        public void checkWithin(RegionPeer region) {
+            region.checkContains(range.startInclusive());
+            region.checkContainsEnd(range.endExclusive());
+        }
+    }
+
+    /**
+     * A range that is read up to the region's boundary. The bound where the read starts must be in
+     * the region, or be empty.
+     */
+    record ScanRange(KeyRange range, boolean reverse) implements KeyScope {
+        @Override
+        public List<KeyRange> ranges() {
+            return List.of(range);
+        }
+
+        @Override
+        public void checkWithin(RegionPeer region) {
+            if (reverse && !range.endExclusive().isEmpty()) {
+                region.checkContainsEnd(range.endExclusive());
+            } else if (!reverse && !range.startInclusive().isEmpty()) {
+                region.checkContains(range.startInclusive());
+            }
+        }
+    }
+}

@@ -1,0 +1,114 @@
+package io.flaredb.server.request;
+
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.raft.group.RaftGroup.Consistency;
+import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.admission.WriteAdmission;
+import io.flaredb.server.region.RegionRouter;
+import io.flaredb.storage.engine.StorageEngine;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Executes key-value requests for every transport. Each request passes through the same steps:
+ *
+ * <ol>
+ *   <li>Validation against the size limits.
+ *   <li>Authorization of every key and range.
+ *   <li>Routing: the cluster, region, leader, epoch and key range checks.
+ *   <li>Execution: ReadIndex and a read, or admission and a Raft proposal.
+ *   <li>Completion: error classification and metrics.
+ * </ol>
+ *
+ * <p>Thread-safe.
+ */
+public final class KvHandler {
+    /** A registry that turns metrics off. With it, the handler does not even read the clock. */
+    public static final MeterRegistry NO_METRICS = new CompositeMeterRegistry();
+
+    private final KvOperations operations;
+    private final ReadHandler reads;
+    private final WriteHandler writes;
+    private final Authorizer authorizer;
+    private final RequestMetrics metrics;
+
+    /**
+     * Creates a handler.
+     *
+     * @param readConsistency how a leader confirms its leadership before a read
+     * @param onCorruption called after a read has failed with {@code DATA_LOSS}
+     */
+    public KvHandler(
+            StorageEngine engine,
+            RegionRouter router,
+            ReadPool readPool,
+            Consistency readConsistency,
+            WriteAdmission writeAdmission,
+            Authorizer authorizer,
+            MeterRegistry meterRegistry,
+            Consumer<Throwable> onCorruption) {
+        this.operations = new KvOperations(engine, readPool.limits().maxResponseBytes());
+        this.reads = new ReadHandler(router, readPool, readConsistency, onCorruption);
+        this.writes = new WriteHandler(engine, router, writeAdmission);
+        this.authorizer = authorizer;
+        this.metrics = new RequestMetrics(meterRegistry);
+    }
+
+    /**
+     * Starts a request and reports its outcome, including any error, to {@code responder}. A write
+     * is durable on a majority of replicas before it is acknowledged.
+     *
+     * <p>Does not block unless {@link RequestContext#mayBlockCallingThread} allows it.
+     */
+    public <Q, R> void execute(
+            KvMethod<Q, R> method, Q request, RequestContext context, Responder<R> responder) {
+        var inFlight =
+                new InFlightRequest<>(method, context, responder, metrics, metrics.startNanos());
+        KvOperation<R> operation;
+        RequestFailure denial;
+        try {
+            operation = operations.prepare(method, request);
+            denial = authorize(context.caller(), operation);
+        } catch (RuntimeException e) {
+            inFlight.fail(e);
+            return;
+        }
+        if (denial != null) {
+            inFlight.fail(denial);
+            return;
+        }
+        RegionContext target = method.context(request);
+        switch (operation) {
+            case KvOperation.Read<R> read -> reads.read(target, read, inFlight);
+            case KvOperation.Write<R> write -> writes.write(target, write, inFlight);
+            case KvOperation.Resolve<R> resolve -> writes.resolve(target, resolve, inFlight);
+        }
+    }
+
+    /**
+     * Returns the failure for the first range that the authorizer denies, or null if there is none.
+     */
+    private @Nullable RequestFailure authorize(CallerIdentity caller, KvOperation<?> operation) {
+        if (authorizer == Authorizer.ALLOW_ALL) {
+            return null; // avoids allocating a range for each key
+        }
+        for (KeyRange keys : operation.scope().ranges()) {
+            if (!authorizer.allows(caller, operation.permission(), keys)) {
+                return new RequestFailure(
+                        RequestFailure.Code.PERMISSION_DENIED,
+                        "%s does not have %s permission for the key range [%s, %s)"
+                                .formatted(
+                                        caller.name(),
+                                        operation.permission(),
+                                        keys.startInclusive(),
+                                        keys.endExclusive()),
+                        null);
+            }
+        }
+        return null;
+    }
+}

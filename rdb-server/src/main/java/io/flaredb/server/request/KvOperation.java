@@ -1,0 +1,69 @@
+package io.flaredb.server.request;
+
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.session.DedupResult;
+import io.flaredb.proto.kv.RequestId;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A validated request that is ready to be authorized and executed.
+ *
+ * @param <R> the response message
+ */
+sealed interface KvOperation<R> {
+    Permission permission();
+
+    KeyScope scope();
+
+    /**
+     * Reads from the storage engine.
+     *
+     * @param retainedBytes the memory that the operation holds while it is queued
+     * @param fromMemory tries the read without blocking and returns null on a miss. Null if the
+     *     operation always needs a read thread.
+     * @param read performs the read, given the region's key range. It may block.
+     */
+    record Read<R>(
+            KeyScope scope,
+            int retainedBytes,
+            @Nullable Supplier<@Nullable R> fromMemory,
+            Function<KeyRange, R> read)
+            implements KvOperation<R> {
+        @Override
+        public Permission permission() {
+            return Permission.READ;
+        }
+    }
+
+    /**
+     * Replicates and applies a command.
+     *
+     * @param id the ID that makes the write idempotent, or null if it has none
+     */
+    record Write<R>(
+            Permission permission,
+            KeyScope scope,
+            Command command,
+            @Nullable RequestId id,
+            ResponseFactory<R> response)
+            implements KvOperation<R> {}
+
+    /** Looks up the result of an earlier write, and fences the write if it has not been applied. */
+    record Resolve<R>(KeyScope scope, RequestId id, Function<DedupResult, R> response)
+            implements KvOperation<R> {
+        @Override
+        public Permission permission() {
+            return Permission.WRITE;
+        }
+    }
+
+    /** Builds the response to an applied write. It must not retain the request message. */
+    @FunctionalInterface
+    interface ResponseFactory<R> {
+        R create(CommandResult result, RequestContext context);
+    }
+}

@@ -1,0 +1,237 @@
+package io.flaredb.server.request;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.Command;
+import io.flaredb.proto.kv.CasBatchRequest;
+import io.flaredb.proto.kv.CasBatchResponse;
+import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.CasGetResponse;
+import io.flaredb.proto.kv.CasScanRequest;
+import io.flaredb.proto.kv.CasScanResponse;
+import io.flaredb.proto.kv.CompareAndDeleteRequest;
+import io.flaredb.proto.kv.CompareAndSwapRequest;
+import io.flaredb.proto.kv.CompareAndSwapResponse;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RawBatchGetRequest;
+import io.flaredb.proto.kv.RawBatchGetResponse;
+import io.flaredb.proto.kv.RawBatchPutRequest;
+import io.flaredb.proto.kv.RawBatchPutResponse;
+import io.flaredb.proto.kv.RawDeleteRequest;
+import io.flaredb.proto.kv.RawDeleteResponse;
+import io.flaredb.proto.kv.RawGetRequest;
+import io.flaredb.proto.kv.RawGetResponse;
+import io.flaredb.proto.kv.RawPutRequest;
+import io.flaredb.proto.kv.RawPutResponse;
+import io.flaredb.proto.kv.RawScanRequest;
+import io.flaredb.proto.kv.RawScanResponse;
+import io.flaredb.proto.kv.ResolveWriteRequest;
+import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.flaredb.server.request.KvOperation.Read;
+import io.flaredb.server.request.KvOperation.Resolve;
+import io.flaredb.server.request.KvOperation.Write;
+import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Function;
+
+/**
+ * The table of key-value operations. Each entry validates a request and returns a {@link
+ * KvOperation} that declares its keys and how to execute it. To add an operation, register one
+ * entry here for its {@link KvMethod}. Thread-safe.
+ */
+final class KvOperations {
+    /** The approximate heap overhead of each key in a batch get. */
+    private static final int KEY_OVERHEAD_BYTES = 48;
+
+    private final Map<KvMethod<?, ?>, Function<?, ?>> entries = new HashMap<>();
+    private final StorageEngine engine;
+    private final int maxResponseBytes;
+
+    /**
+     * Creates the table.
+     *
+     * @param maxResponseBytes the size of keys and values at which a scan or batch get ends its
+     *     page
+     */
+    KvOperations(StorageEngine engine, int maxResponseBytes) {
+        this.engine = engine;
+        this.maxResponseBytes = maxResponseBytes;
+        register(KvMethod.RAW_PUT, KvOperations::rawPut);
+        register(KvMethod.RAW_GET, this::rawGet);
+        register(KvMethod.RAW_DELETE, KvOperations::rawDelete);
+        register(KvMethod.RAW_SCAN, this::rawScan);
+        register(KvMethod.RAW_BATCH_GET, this::rawBatchGet);
+        register(KvMethod.RAW_BATCH_PUT, KvOperations::rawBatchPut);
+        register(KvMethod.COMPARE_AND_SWAP, KvOperations::compareAndSwap);
+        register(KvMethod.COMPARE_AND_DELETE, KvOperations::compareAndDelete);
+        register(KvMethod.CAS_GET, this::casGet);
+        register(KvMethod.CAS_SCAN, this::casScan);
+        register(KvMethod.CAS_BATCH, KvOperations::casBatch);
+        register(KvMethod.RESOLVE_WRITE, KvOperations::resolveWrite);
+    }
+
+    private <Q, R> void register(KvMethod<Q, R> method, Function<Q, KvOperation<R>> entry) {
+        entries.put(method, entry);
+    }
+
+    /**
+     * Validates a request and returns its operation.
+     *
+     * @throws IllegalArgumentException if the request is invalid
+     */
+    <Q, R> KvOperation<R> prepare(KvMethod<Q, R> method, Q request) {
+        @SuppressWarnings("unchecked") // register() pairs each method with an entry of its types
+        var entry = (Function<Q, KvOperation<R>>) entries.get(method);
+        if (entry == null) {
+            throw new IllegalStateException("no operation is registered for " + method);
+        }
+        return entry.apply(request);
+    }
+
+    private static KvOperation<RawPutResponse> rawPut(RawPutRequest request) {
+        Bytes key = KvRequestValidator.key(request.getKey());
+        return new Write<>(
+                Permission.WRITE,
+                KeyScope.of(key),
+                new Command.RawPut(key, KvRequestValidator.value(request.getValue())),
+                request.hasRequestId() ? request.getRequestId() : null,
+                (result, _) -> ResponseMapper.written(result, RawPutResponse.getDefaultInstance()));
+    }
+
+    private KvOperation<RawGetResponse> rawGet(RawGetRequest request) {
+        Bytes key = KvRequestValidator.key(request.getKey());
+        return new Read<>(
+                KeyScope.of(key),
+                key.size(),
+                () -> {
+                    Bytes value = engine.getFromMemory(key);
+                    return value == null ? null : ResponseMapper.rawGet(value);
+                },
+                _ -> ResponseMapper.rawGet(engine.get(key)));
+    }
+
+    private static KvOperation<RawDeleteResponse> rawDelete(RawDeleteRequest request) {
+        Bytes key = KvRequestValidator.key(request.getKey());
+        return new Write<>(
+                Permission.WRITE,
+                KeyScope.of(key),
+                new Command.RawDelete(key),
+                request.hasRequestId() ? request.getRequestId() : null,
+                (result, _) ->
+                        ResponseMapper.written(result, RawDeleteResponse.getDefaultInstance()));
+    }
+
+    private KvOperation<RawScanResponse> rawScan(RawScanRequest request) {
+        KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
+        int limit = KvRequestValidator.scanLimit(request.getLimit());
+        return new Read<>(
+                new KeyScope.ScanRange(range, false),
+                request.getSerializedSize(),
+                null,
+                region ->
+                        ResponseMapper.rawScan(
+                                engine.scan(range.intersect(region), limit, maxResponseBytes)));
+    }
+
+    private KvOperation<RawBatchGetResponse> rawBatchGet(RawBatchGetRequest request) {
+        List<Bytes> keys = KvRequestValidator.keys(request.getKeysList());
+        return new Read<>(
+                new KeyScope.Keys(keys),
+                request.getSerializedSize() + KEY_OVERHEAD_BYTES * keys.size(),
+                null,
+                _ -> ResponseMapper.rawBatchGet(engine.getAll(keys, maxResponseBytes)));
+    }
+
+    private static KvOperation<RawBatchPutResponse> rawBatchPut(RawBatchPutRequest request) {
+        List<RawEntry> entries = KvRequestValidator.entries(request.getEntriesList());
+        return new Write<>(
+                Permission.WRITE,
+                new KeyScope.Keys(entries.stream().map(RawEntry::key).toList()),
+                new Command.RawPutAll(entries),
+                request.hasRequestId() ? request.getRequestId() : null,
+                (result, _) ->
+                        ResponseMapper.written(result, RawBatchPutResponse.getDefaultInstance()));
+    }
+
+    private static KvOperation<CompareAndSwapResponse> compareAndSwap(
+            CompareAndSwapRequest request) {
+        Bytes key = KvRequestValidator.key(request.getKey());
+        Bytes value = KvRequestValidator.value(request.getValue());
+        boolean wantValue = request.getWantCurrentValue();
+        return new Write<>(
+                Permission.READ_WRITE,
+                KeyScope.of(key),
+                new Command.CompareAndSwap(key, request.getExpectedVersion(), value),
+                request.hasRequestId() ? request.getRequestId() : null,
+                (result, context) ->
+                        ResponseMapper.compareAndSwap(
+                                result, wantValue, context.hasResponseCapacity()));
+    }
+
+    private static KvOperation<CompareAndSwapResponse> compareAndDelete(
+            CompareAndDeleteRequest request) {
+        Bytes key = KvRequestValidator.key(request.getKey());
+        boolean wantValue = request.getWantCurrentValue();
+        return new Write<>(
+                Permission.READ_WRITE,
+                KeyScope.of(key),
+                new Command.CompareAndDelete(key, request.getExpectedVersion()),
+                request.hasRequestId() ? request.getRequestId() : null,
+                (result, context) ->
+                        ResponseMapper.compareAndSwap(
+                                result, wantValue, context.hasResponseCapacity()));
+    }
+
+    private KvOperation<CasGetResponse> casGet(CasGetRequest request) {
+        Bytes key = KvRequestValidator.key(request.getKey());
+        return new Read<>(
+                KeyScope.of(key),
+                key.size(),
+                () -> {
+                    CasValue value = engine.getVersionedFromMemory(key);
+                    return value == null ? null : ResponseMapper.casGet(value);
+                },
+                _ -> ResponseMapper.casGet(engine.getVersioned(key)));
+    }
+
+    private KvOperation<CasScanResponse> casScan(CasScanRequest request) {
+        KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
+        int limit = KvRequestValidator.scanLimit(request.getLimit());
+        return new Read<>(
+                new KeyScope.ScanRange(range, false),
+                request.getSerializedSize(),
+                null,
+                region ->
+                        ResponseMapper.casScan(
+                                engine.scanVersioned(
+                                        range.intersect(region), limit, maxResponseBytes)));
+    }
+
+    private static KvOperation<CasBatchResponse> casBatch(CasBatchRequest request) {
+        List<CasStep> operations = KvRequestValidator.casOperations(request.getOperationsList());
+        return new Write<>(
+                Permission.READ_WRITE,
+                new KeyScope.Keys(operations.stream().map(CasStep::key).toList()),
+                new Command.CasBatch(operations),
+                request.hasRequestId() ? request.getRequestId() : null,
+                (result, _) -> ResponseMapper.casBatch(result));
+    }
+
+    private static KvOperation<ResolveWriteResponse> resolveWrite(ResolveWriteRequest request) {
+        if (!request.hasRequestId()) {
+            throw new IllegalArgumentException(
+                    "request ID is missing; set it to the ID of the write to resolve");
+        }
+        // Without a key, the request could fence any write in the region.
+        KeyScope scope =
+                request.hasKey()
+                        ? KeyScope.of(KvRequestValidator.key(request.getKey()))
+                        : new KeyScope.ScanRange(KeyRange.ALL, false);
+        return new Resolve<>(scope, request.getRequestId(), ResponseMapper::resolveWrite);
+    }
+}

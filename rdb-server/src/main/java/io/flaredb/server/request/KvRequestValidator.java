@@ -1,0 +1,144 @@
+package io.flaredb.server.request;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.proto.kv.CasOperation;
+import io.flaredb.proto.kv.KeyValue;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.cas.CasStep;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Checks the fields of a request against the size limits and converts them to storage types. Every
+ * method throws {@link IllegalArgumentException} for invalid input, which the caller receives as
+ * {@code INVALID_ARGUMENT}.
+ */
+final class KvRequestValidator {
+    /**
+     * The tolerated clock skew of a session start, about 4,400 years. It accepts any clock that
+     * counts milliseconds and rejects one that counts microseconds. A region that expires a session
+     * requires later sessions to start after it, so an unbounded start would let one client exhaust
+     * the range of valid starts.
+     */
+    private static final long MAX_SESSION_START_SKEW_MILLIS = 1L << 47;
+
+    private KvRequestValidator() {}
+
+    static Bytes key(ByteString key) {
+        rejectIfPresent(SizeLimits.keyProblem(key.size()));
+        return Bytes.wrap(key.toByteArray());
+    }
+
+    static Bytes value(ByteString value) {
+        rejectIfPresent(SizeLimits.valueProblem(value.size()));
+        return Bytes.wrap(value.toByteArray());
+    }
+
+    static List<Bytes> keys(List<ByteString> keys) {
+        rejectIfPresent(SizeLimits.batchProblem(keys.size(), 0));
+        return keys.stream().map(KvRequestValidator::key).toList();
+    }
+
+    static List<RawEntry> entries(List<KeyValue> entries) {
+        long sizeBytes = 0;
+        for (var entry : entries) {
+            sizeBytes += (long) entry.getKey().size() + entry.getValue().size();
+        }
+        rejectIfPresent(SizeLimits.batchProblem(entries.size(), sizeBytes));
+        return entries.stream()
+                .map(entry -> new RawEntry(key(entry.getKey()), value(entry.getValue())))
+                .toList();
+    }
+
+    static List<CasStep> casOperations(List<CasOperation> operations) {
+        long sizeBytes = 0;
+        for (var operation : operations) {
+            sizeBytes += (long) operation.getKey().size() + operation.getSwap().size();
+        }
+        rejectIfPresent(SizeLimits.casBatchProblem(operations.size(), sizeBytes));
+        List<CasStep> validated = new ArrayList<>(operations.size());
+        Set<Bytes> keys = new HashSet<>();
+        for (var operation : operations) {
+            Bytes key = key(operation.getKey());
+            if (!keys.add(key)) {
+                throw new IllegalArgumentException("key " + key + " is in the batch twice");
+            }
+            long expected = operation.getExpectedVersion();
+            validated.add(
+                    switch (operation.getChangeCase()) {
+                        case SWAP -> new CasStep.Swap(key, expected, value(operation.getSwap()));
+                        case DELETE -> new CasStep.Delete(key, expected);
+                        case CHECK -> new CasStep.Check(key, expected);
+                        case CHANGE_NOT_SET ->
+                                throw new IllegalArgumentException(
+                                        "the operation on key %s has no change; set swap, delete or check"
+                                                .formatted(key));
+                    });
+        }
+        return validated;
+    }
+
+    /** Converts a range. An empty bound leaves that side unbounded. */
+    static KeyRange range(ByteString start, ByteString end) {
+        return new KeyRange(bound("start", start), bound("end", end));
+    }
+
+    private static Bytes bound(String name, ByteString bound) {
+        if (bound.size() > SizeLimits.MAX_BOUND_BYTES) {
+            throw new IllegalArgumentException(
+                    "%s key is %d bytes; the maximum is %d"
+                            .formatted(name, bound.size(), SizeLimits.MAX_BOUND_BYTES));
+        }
+        return Bytes.wrap(bound.toByteArray());
+    }
+
+    static int scanLimit(int limit) {
+        if (limit < 1 || limit > SizeLimits.MAX_BATCH_ENTRIES) {
+            throw new IllegalArgumentException(
+                    "scan limit is %s; it must be between 1 and %d"
+                            .formatted(
+                                    Integer.toUnsignedString(limit), SizeLimits.MAX_BATCH_ENTRIES));
+        }
+        return limit;
+    }
+
+    /**
+     * Converts a request ID.
+     *
+     * @param minSessionStartMillis supplies the earliest start that the region accepts for a new
+     *     session, which is always valid. Called only if the session starts far in the future.
+     */
+    static ClientRequestId requestId(RequestId id, LongSupplier minSessionStartMillis) {
+        long start = id.getSessionStartMs();
+        if (Long.compareUnsigned(start, MAX_SESSION_START_SKEW_MILLIS) > 0) {
+            // The limit advances with the clock because a client adopts the latest start that any
+            // region requires and then uses it for all regions.
+            long max =
+                    Math.max(
+                            MAX_SESSION_START_SKEW_MILLIS + System.currentTimeMillis(),
+                            minSessionStartMillis.getAsLong());
+            if (Long.compareUnsigned(start, max) > 0) {
+                throw new IllegalArgumentException(
+                        "session start of the request ID is %s ms; the maximum is %d"
+                                .formatted(Long.toUnsignedString(start), max));
+            }
+        }
+        return new ClientRequestId(
+                id.getClientId(), start, id.getSequence(), id.getLowestInFlight());
+    }
+
+    private static void rejectIfPresent(@Nullable String problem) {
+        if (problem != null) {
+            throw new IllegalArgumentException(problem);
+        }
+    }
+}

@@ -1,0 +1,95 @@
+package io.flaredb.server.request;
+
+import io.flaredb.proto.kv.RegionError;
+import io.flaredb.raft.RaftOutcomeUnknownException;
+import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.server.apply.ConsistencyCheckException;
+import io.flaredb.server.placement.PdException;
+import io.flaredb.server.region.ChangeFailedException;
+import io.flaredb.server.region.ChangeRefusedException;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.NotWritableException;
+import io.flaredb.storage.ReadFailedException;
+import io.flaredb.storage.WriteFailedException;
+import java.util.concurrent.CompletionException;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * A transport-neutral error that ends a request without a response. {@link #regionErrorOf} and
+ * {@link #of} are the only places where the store classifies exceptions for its callers.
+ *
+ * @param message a human-readable explanation
+ * @param cause the exception that ended the request, if there was one
+ */
+public record RequestFailure(Code code, String message, @Nullable Throwable cause) {
+    private static final Logger log = LoggerFactory.getLogger(RequestFailure.class);
+    private static final LogRateLimiter READ_FAILURE_LOG = new LogRateLimiter();
+
+    /** The kind of failure. Each constant is named after the corresponding gRPC status code. */
+    public enum Code {
+        /** The request is invalid and had no effect. */
+        INVALID_ARGUMENT,
+        /** The authorizer rejected the request, which had no effect. */
+        PERMISSION_DENIED,
+        /** An administrative operation could not start, and had no effect. */
+        FAILED_PRECONDITION,
+        /** An administrative operation started but did not finish. It is safe to retry. */
+        UNAVAILABLE,
+        /** A read was skipped because the caller had cancelled it. */
+        CANCELLED,
+        /** A write may or may not have been applied. */
+        UNKNOWN,
+        /** The store detected corruption. */
+        DATA_LOSS,
+        /** A read failed or an unexpected error occurred. The outcome of a write is unknown. */
+        INTERNAL
+    }
+
+    /** Returns the region error that an exception represents, or null if it represents none. */
+    public static @Nullable RegionError regionErrorOf(Throwable exception) {
+        return switch (unwrap(exception)) {
+            case RegionException e -> e.error();
+            case NotWritableException e -> RegionErrors.storeNotWritable(messageOf(e)).error();
+            default -> null;
+        };
+    }
+
+    /** Classifies an exception that is not a region error, and logs it if it is unexpected. */
+    public static RequestFailure of(Throwable exception) {
+        Throwable cause = unwrap(exception);
+        Code code =
+                switch (cause) {
+                    case IllegalArgumentException _ -> Code.INVALID_ARGUMENT;
+                    // A configuration change calls PD only before it starts.
+                    case ChangeRefusedException _, PdException _ -> Code.FAILED_PRECONDITION;
+                    case ChangeFailedException _, ConsistencyCheckException _ -> Code.UNAVAILABLE;
+                    case RaftOutcomeUnknownException _, WriteFailedException _ -> Code.UNKNOWN;
+                    case DataCorruptionException _ -> Code.DATA_LOSS;
+                    case ReadFailedException _ -> {
+                        if (READ_FAILURE_LOG.isDue()) { // clients retry, so the error repeats
+                            log.error("read failed", cause);
+                        }
+                        yield Code.INTERNAL;
+                    }
+                    default -> {
+                        log.error("request failed unexpectedly", cause);
+                        yield Code.INTERNAL;
+                    }
+                };
+        return new RequestFailure(code, messageOf(cause), cause);
+    }
+
+    private static Throwable unwrap(Throwable exception) {
+        return exception instanceof CompletionException && exception.getCause() != null
+                ? exception.getCause()
+                : exception;
+    }
+
+    private static String messageOf(Throwable cause) {
+        return cause.getMessage() == null ? cause.getClass().getSimpleName() : cause.getMessage();
+    }
+}

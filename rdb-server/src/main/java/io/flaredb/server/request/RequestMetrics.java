@@ -1,0 +1,70 @@
+package io.flaredb.server.request;
+
+import io.flaredb.proto.kv.KvMethod;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Timer;
+import java.util.Locale;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReferenceArray;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Records the count and latency of requests in the timer {@code flaredb.requests}, tagged with
+ * {@code operation} (the RPC name) and {@code result}. The result is {@code ok}, the kind of region
+ * error or the failure code, so the number of time series is bounded. Thread-safe.
+ */
+final class RequestMetrics {
+    private static final String OK = "ok";
+
+    private final MeterRegistry registry;
+    private final boolean enabled;
+
+    /** Indexed by method ordinal. Avoids a registry lookup for each successful request. */
+    private final AtomicReferenceArray<@Nullable Timer> okTimers =
+            new AtomicReferenceArray<>(KvMethod.values().size());
+
+    RequestMetrics(MeterRegistry registry) {
+        this.registry = registry;
+        this.enabled = registry != KvHandler.NO_METRICS;
+    }
+
+    /** Returns the start time to pass to a {@code record} method. */
+    long startNanos() {
+        return enabled ? registry.config().clock().monotonicTime() : 0;
+    }
+
+    void recordSuccess(KvMethod<?, ?> method, long startNanos) {
+        if (!enabled) {
+            return;
+        }
+        Timer timer = okTimers.get(method.ordinal());
+        if (timer == null) {
+            timer = timer(method, OK);
+            okTimers.set(method.ordinal(), timer);
+        }
+        record(timer, startNanos);
+    }
+
+    /**
+     * Records a rejected or failed request.
+     *
+     * @param result the kind of region error or the failure code
+     */
+    void recordError(KvMethod<?, ?> method, Enum<?> result, long startNanos) {
+        if (enabled) {
+            record(timer(method, result.name().toLowerCase(Locale.ROOT)), startNanos);
+        }
+    }
+
+    private void record(Timer timer, long startNanos) {
+        timer.record(registry.config().clock().monotonicTime() - startNanos, TimeUnit.NANOSECONDS);
+    }
+
+    private Timer timer(KvMethod<?, ?> method, String result) {
+        return Timer.builder("flaredb.requests")
+                .description("Key-value requests handled by the store")
+                .tag("operation", method.name())
+                .tag("result", result)
+                .register(registry);
+    }
+}

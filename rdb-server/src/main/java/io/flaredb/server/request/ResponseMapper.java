@@ -1,0 +1,183 @@
+package io.flaredb.server.request;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.UnsafeByteOperations;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.session.DedupResult;
+import io.flaredb.proto.kv.CasBatchResponse;
+import io.flaredb.proto.kv.CasBatchVersions;
+import io.flaredb.proto.kv.CasGetResponse;
+import io.flaredb.proto.kv.CasScanResponse;
+import io.flaredb.proto.kv.CompareAndSwapResponse;
+import io.flaredb.proto.kv.Conflict;
+import io.flaredb.proto.kv.KeyValue;
+import io.flaredb.proto.kv.NotApplied;
+import io.flaredb.proto.kv.RawBatchGetResponse;
+import io.flaredb.proto.kv.RawGetResponse;
+import io.flaredb.proto.kv.RawPutResponse;
+import io.flaredb.proto.kv.RawScanResponse;
+import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.flaredb.proto.kv.Swapped;
+import io.flaredb.proto.kv.VersionedEntry;
+import io.flaredb.storage.BatchPage;
+import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.ScanPage;
+import io.flaredb.storage.cas.CasEntry;
+import io.flaredb.storage.cas.CasValue;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Converts the results of reads and writes to response messages.
+ *
+ * <p>The methods for writes throw {@link IllegalArgumentException} if the result belongs to a
+ * different kind of write. That happens when a client reuses a request ID.
+ */
+final class ResponseMapper {
+    private ResponseMapper() {}
+
+    static RawGetResponse rawGet(@Nullable Bytes value) {
+        var response = RawGetResponse.newBuilder();
+        if (value != null) {
+            response.setValue(wrap(value));
+        }
+        return response.build();
+    }
+
+    static RawScanResponse rawScan(ScanPage<RawEntry> page) {
+        var response = RawScanResponse.newBuilder();
+        page.entries().forEach(entry -> response.addEntries(entry(entry)));
+        if (page.resumeKey() != null) {
+            response.setResumeKey(wrap(page.resumeKey()));
+        }
+        return response.build();
+    }
+
+    static RawBatchGetResponse rawBatchGet(BatchPage page) {
+        var response = RawBatchGetResponse.newBuilder().setKeysDone(page.keysDone());
+        page.entries().forEach(entry -> response.addEntries(entry(entry)));
+        return response.build();
+    }
+
+    static CasGetResponse casGet(@Nullable CasValue value) {
+        var response = CasGetResponse.newBuilder();
+        if (value != null) {
+            response.setVersion(value.version()).setValue(wrap(value.value()));
+        }
+        return response.build();
+    }
+
+    static CasScanResponse casScan(ScanPage<CasEntry> page) {
+        var response = CasScanResponse.newBuilder();
+        page.entries().forEach(entry -> response.addEntries(entry(entry)));
+        if (page.resumeKey() != null) {
+            response.setResumeKey(wrap(page.resumeKey()));
+        }
+        return response.build();
+    }
+
+    /** Returns {@code response} for a write whose result carries no data. */
+    static <R> R written(CommandResult result, R response) {
+        if (!(result instanceof CommandResult.Written)) {
+            throw reusedRequestId(result);
+        }
+        return response;
+    }
+
+    /**
+     * Converts the result of a compare-and-swap or compare-and-delete.
+     *
+     * @param wantValue whether the caller asked for the current value in a conflict
+     * @param hasCapacity whether the transport can buffer that value
+     */
+    static CompareAndSwapResponse compareAndSwap(
+            CommandResult result, boolean wantValue, boolean hasCapacity) {
+        var response = CompareAndSwapResponse.newBuilder();
+        switch (result) {
+            case CommandResult.Swapped swapped ->
+                    response.setSwapped(Swapped.newBuilder().setVersion(swapped.version()));
+            case CommandResult.Conflict conflict ->
+                    response.setConflict(
+                            conflict(hasCapacity ? conflict : conflict.withoutValue(), wantValue));
+            case CommandResult.Written _,
+                    CommandResult.BatchSwapped _,
+                    CommandResult.BatchConflict _ ->
+                    throw reusedRequestId(result);
+        }
+        return response.build();
+    }
+
+    static CasBatchResponse casBatch(CommandResult result) {
+        var response = CasBatchResponse.newBuilder();
+        switch (result) {
+            case CommandResult.BatchSwapped(var versions) ->
+                    response.setSwapped(CasBatchVersions.newBuilder().addAllVersions(versions));
+            case CommandResult.BatchConflict(var versions) ->
+                    response.setConflict(CasBatchVersions.newBuilder().addAllVersions(versions));
+            case CommandResult.Written _, CommandResult.Swapped _, CommandResult.Conflict _ ->
+                    throw reusedRequestId(result);
+        }
+        return response.build();
+    }
+
+    static ResolveWriteResponse resolveWrite(DedupResult resolution) {
+        var response = ResolveWriteResponse.newBuilder();
+        if (resolution instanceof DedupResult.Fenced) {
+            return response.setNotApplied(NotApplied.getDefaultInstance()).build();
+        }
+        CommandResult result = resultOf(resolution);
+        switch (result) {
+            case CommandResult.Written _ ->
+                    response.setWritten(RawPutResponse.getDefaultInstance());
+            case CommandResult.Swapped _, CommandResult.Conflict _ ->
+                    response.setSwap(compareAndSwap(result, true, true));
+            case CommandResult.BatchSwapped _, CommandResult.BatchConflict _ ->
+                    response.setBatch(casBatch(result));
+        }
+        return response.build();
+    }
+
+    /** Returns the result of a write that was applied, by this request or by an earlier attempt. */
+    static CommandResult resultOf(DedupResult applied) {
+        return switch (applied) {
+            case DedupResult.Applied(CommandResult result) -> result;
+            case DedupResult.Duplicate(CommandResult result) -> result;
+            case DedupResult.Fenced _, DedupResult.Expired _ -> throw reusedRequestId(applied);
+        };
+    }
+
+    private static Conflict conflict(CommandResult.Conflict conflict, boolean wantValue) {
+        var message = Conflict.newBuilder().setCurrentVersion(conflict.currentVersion());
+        Bytes value = conflict.currentValue();
+        if (wantValue && value != null) {
+            message.setCurrentValue(wrap(value));
+        }
+        return message.setValueOmitted(wantValue && conflict.lacksValue()).build();
+    }
+
+    private static KeyValue entry(RawEntry entry) {
+        return KeyValue.newBuilder()
+                .setKey(wrap(entry.key()))
+                .setValue(wrap(entry.value()))
+                .build();
+    }
+
+    private static VersionedEntry entry(CasEntry entry) {
+        return VersionedEntry.newBuilder()
+                .setKey(wrap(entry.key()))
+                .setVersion(entry.version())
+                .setValue(wrap(entry.value()))
+                .build();
+    }
+
+    /** Avoids a copy, which is safe because {@link Bytes} is immutable. */
+    private static ByteString wrap(Bytes bytes) {
+        return UnsafeByteOperations.unsafeWrap(bytes.unsafeArray());
+    }
+
+    private static IllegalArgumentException reusedRequestId(Object storedResult) {
+        return new IllegalArgumentException(
+                "the request ID belongs to another request, whose result was %s; use a new ID for each write"
+                        .formatted(storedResult.getClass().getSimpleName()));
+    }
+}

@@ -1,0 +1,105 @@
+package io.flaredb.server.request;
+
+import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.session.DedupResult;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.server.admission.WriteAdmission;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.RegionRouter;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+
+/**
+ * Executes writes and {@code ResolveWrite} through the region's Raft log. Never blocks.
+ * Thread-safe.
+ */
+final class WriteHandler {
+    private final StorageEngine engine;
+    private final RegionRouter router;
+    private final WriteAdmission admission;
+
+    WriteHandler(StorageEngine engine, RegionRouter router, WriteAdmission admission) {
+        this.engine = engine;
+        this.router = router;
+        this.admission = admission;
+    }
+
+    <R> void write(RegionContext target, KvOperation.Write<R> write, InFlightRequest<R> request) {
+        KvOperation.ResponseFactory<R> response = write.response();
+        propose(
+                target,
+                write.scope(),
+                region ->
+                        write.id() == null
+                                ? new RaftCommand.Write(write.command())
+                                : new RaftCommand.IdempotentWrite(
+                                        requestId(region, write.id()),
+                                        System.currentTimeMillis(),
+                                        write.command()),
+                applied -> response.create(ResponseMapper.resultOf(applied), request.context()),
+                request);
+    }
+
+    <R> void resolve(
+            RegionContext target, KvOperation.Resolve<R> resolve, InFlightRequest<R> request) {
+        propose(
+                target,
+                resolve.scope(),
+                region ->
+                        new RaftCommand.ResolveWrite(
+                                requestId(region, resolve.id()), System.currentTimeMillis()),
+                resolve.response(),
+                request);
+    }
+
+    private <R> void propose(
+            RegionContext target,
+            KeyScope scope,
+            Function<RegionPeer, RaftCommand.ClientCommand> command,
+            Function<DedupResult, R> toResponse,
+            InFlightRequest<R> request) {
+        CompletableFuture<R> response;
+        try {
+            RegionPeer region = router.leader(target);
+            scope.checkWithin(region);
+            response =
+                    admission.propose(
+                            region,
+                            command.apply(region),
+                            request.context().writeExecutor(),
+                            applied -> toResponse.apply(dedupResult(applied)));
+        } catch (RuntimeException e) {
+            request.fail(e);
+            return;
+        }
+        response.whenComplete((message, failure) -> {
+            if (failure == null) {
+                request.succeed(message);
+            } else {
+                request.fail(failure);
+            }
+        });
+    }
+
+    private ClientRequestId requestId(RegionPeer region, RequestId id) {
+        return KvRequestValidator.requestId(
+                id, () -> engine.replicas().requestsRememberedFromMillis(region.id()));
+    }
+
+    private static DedupResult dedupResult(ApplyResult applied) {
+        return switch (applied) {
+            case ApplyResult.Completed(DedupResult.Expired(long minSessionStartMillis)) ->
+                    throw RegionErrors.sessionExpired(minSessionStartMillis);
+            case ApplyResult.Completed(DedupResult result) -> result;
+            case ApplyResult.Rejected(String reason) -> throw new IllegalArgumentException(reason);
+            case ApplyResult.Batch _, ApplyResult.Done _ ->
+                    throw new IllegalStateException(
+                            "unexpected result of a client command: " + applied);
+        };
+    }
+}

@@ -1,0 +1,21 @@
+package io.flaredb.server.rpc;
+
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.request.Responder;
+
+/** Sends the outcome of one command on its batch stream. Thread-safe. */
+record StreamResponder<R>(
+        ServerCommandStream stream, long commandId, KvMethod.Batching<?, R> batching)
+        implements Responder<R> {
+
+    @Override
+    public void respond(R response) {
+        stream.send(batching.wrapResponse(commandId, response));
+    }
+
+    @Override
+    public void fail(RequestFailure failure) {
+        stream.sendError(commandId, GrpcStatuses.of(failure));
+    }
+}

@@ -1,0 +1,68 @@
+package io.flaredb.server.rpc;
+
+import com.google.protobuf.MessageLite;
+import io.flaredb.server.request.CallerIdentity;
+import io.flaredb.server.request.RequestContext;
+import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.request.Responder;
+import io.grpc.stub.ServerCallStreamObserver;
+import java.util.concurrent.atomic.AtomicLong;
+
+/**
+ * Adapts a unary gRPC call to the request handler. The response counts against the store's response
+ * memory budget until it has been sent or the call is cancelled. Thread-safe.
+ */
+final class UnaryResponder<R> implements Responder<R>, RequestContext {
+    private static final long CLOSED = -1;
+
+    private final ServerCallStreamObserver<R> call;
+    private final ResponseMemoryBudget budget;
+
+    /** The size of the unsent response, or {@link #CLOSED} once the call has ended. */
+    private final AtomicLong unsentBytes = new AtomicLong();
+
+    /** Must be called while gRPC is starting the call, because it installs the call's handlers. */
+    UnaryResponder(ServerCallStreamObserver<R> call, ResponseMemoryBudget budget) {
+        this.call = call;
+        this.budget = budget;
+        call.setOnCloseHandler(this::onClosed);
+        call.setOnCancelHandler(this::onClosed);
+    }
+
+    private void onClosed() {
+        budget.release(Math.max(0, unsentBytes.getAndSet(CLOSED)));
+    }
+
+    @Override
+    public CallerIdentity caller() {
+        return CallerIdentity.ANONYMOUS;
+    }
+
+    /** gRPC also cancels a call when its deadline passes. */
+    @Override
+    public boolean isCancelled() {
+        return unsentBytes.get() == CLOSED;
+    }
+
+    @Override
+    public boolean hasResponseCapacity() {
+        return budget.hasCapacity();
+    }
+
+    @Override
+    public void respond(R response) {
+        long sizeBytes = ((MessageLite) response).getSerializedSize();
+        budget.reserve(sizeBytes);
+        if (unsentBytes.compareAndSet(0, sizeBytes)) {
+            call.onNext(response);
+            call.onCompleted();
+        } else {
+            budget.release(sizeBytes);
+        }
+    }
+
+    @Override
+    public void fail(RequestFailure failure) {
+        call.onError(GrpcStatuses.of(failure).asRuntimeException());
+    }
+}

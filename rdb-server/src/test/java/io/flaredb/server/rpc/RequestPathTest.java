@@ -1,0 +1,287 @@
+package io.flaredb.server.rpc;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Descriptors.FieldDescriptor;
+import com.google.protobuf.Message;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.proto.kv.BatchCommand;
+import io.flaredb.proto.kv.BatchCommandsRequest;
+import io.flaredb.proto.kv.BatchResponse;
+import io.flaredb.proto.kv.CasOperation;
+import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.KeyValue;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RawGetRequest;
+import io.flaredb.proto.kv.RawPutRequest;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.server.DirectCalls;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.server.admission.ReadLimits;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.request.Authorizer;
+import io.flaredb.server.request.CallerIdentity;
+import io.flaredb.server.request.Permission;
+import io.flaredb.server.request.RequestContext;
+import io.grpc.CallOptions;
+import io.grpc.MethodDescriptor;
+import io.grpc.MethodDescriptor.PrototypeMarshaller;
+import io.grpc.Status;
+import io.grpc.stub.ClientCalls;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** Tests that every transport and every operation goes through the one request path. */
+@Timeout(60)
+class RequestPathTest {
+    private static final ByteString KEY = ByteString.copyFromUtf8("k");
+    private static final ByteString SECRET = ByteString.copyFromUtf8("secret");
+
+    enum Transport {
+        UNARY,
+        STREAM,
+        DIRECT
+    }
+
+    private record AccessCheck(CallerIdentity caller, Permission permission, KeyRange keys) {}
+
+    @TempDir Path dataDir;
+    private final MeterRegistry meters = new SimpleMeterRegistry();
+    private final List<AccessCheck> checks = new CopyOnWriteArrayList<>();
+    private volatile boolean protectsSecret = true;
+    private ServedStore store;
+
+    @BeforeEach
+    void start() {
+        Authorizer authorizer =
+                (caller, permission, keys) -> {
+                    checks.add(new AccessCheck(caller, permission, keys));
+                    return !protectsSecret || !keys.contains(Bytes.utf8("secret"));
+                };
+        StoreOptions options =
+                StoreOptions.defaults().withAuthorizer(authorizer).withMeterRegistry(meters);
+        store = new ServedStore(dataDir, options, ReadLimits.DEFAULT, _ -> {});
+    }
+
+    @AfterEach
+    void stop() {
+        store.close();
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void validatesAuthorizesAndMeasuresRequests(Transport transport) {
+        assertThat(call(transport, KvMethod.RAW_PUT, put(KEY)).hasRegionError()).isFalse();
+        assertThat(call(transport, KvMethod.RAW_GET, get(KEY)).getValue()).isEqualTo(KEY);
+        assertThatThrownBy(() -> call(transport, KvMethod.RAW_PUT, put(ByteString.EMPTY)))
+                .hasMessageContaining("INVALID_ARGUMENT: key is empty");
+        assertThatThrownBy(() -> call(transport, KvMethod.RAW_PUT, put(SECRET)))
+                .hasMessageContaining("PERMISSION_DENIED");
+        RawGetRequest misrouted =
+                get(KEY).toBuilder()
+                        .setContext(store.context().toBuilder().setRegionId(77))
+                        .build();
+        assertThat(
+                        call(transport, KvMethod.RAW_GET, misrouted)
+                                .getRegionError()
+                                .hasRegionNotFound())
+                .isTrue();
+
+        CallerIdentity caller =
+                transport == Transport.DIRECT ? CallerIdentity.EMBEDDED : CallerIdentity.ANONYMOUS;
+        assertThat(checks)
+                .containsExactly(
+                        new AccessCheck(caller, Permission.WRITE, only("k")),
+                        new AccessCheck(caller, Permission.READ, only("k")),
+                        new AccessCheck(caller, Permission.WRITE, only("secret")),
+                        new AccessCheck(caller, Permission.READ, only("k")));
+        assertThat(meters.get("flaredb.requests").timers())
+                .extracting(timer ->
+                        timer.getId().getTag("operation")
+                                + " "
+                                + timer.getId().getTag("result")
+                                + " "
+                                + timer.count())
+                .containsExactlyInAnyOrder(
+                        "RawPut ok 1",
+                        "RawGet ok 1",
+                        "RawPut invalid_argument 1",
+                        "RawPut permission_denied 1",
+                        "RawGet region_not_found 1");
+
+        protectsSecret = false;
+        assertThat(call(transport, KvMethod.RAW_GET, get(SECRET)).hasValue()).isFalse();
+    }
+
+    @Test
+    void everyRpcHasATableEntry() {
+        List<MethodDescriptor<?, ?>> described = new ArrayList<>();
+        KvMethod.values().forEach(method -> described.add(method.descriptor()));
+        described.add(FlareKvGrpc.getBatchCommandsMethod());
+
+        assertThat(described)
+                .containsExactlyInAnyOrderElementsOf(
+                        FlareKvGrpc.getServiceDescriptor().getMethods());
+        assertThat(KvMethod.values().stream().filter(method -> method.batching() != null))
+                .hasSameSizeAs(BatchCommand.getDescriptor().getOneofs().getFirst().getFields());
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void everyMethodIsExecutedAndAuthorized(Transport transport) {
+        for (KvMethod<?, ?> method : KvMethod.values()) {
+            if (transport != Transport.STREAM || method.batching() != null) {
+                assertExecutedAndAuthorized(transport, method);
+            }
+        }
+    }
+
+    private <Q, R> void assertExecutedAndAuthorized(Transport transport, KvMethod<Q, R> method) {
+        Q request = requestThatAccessesSecret(method);
+        protectsSecret = true;
+        assertThatThrownBy(() -> call(transport, method, request), "%s", method)
+                .hasMessageContaining("PERMISSION_DENIED");
+        assertThat(checks.getLast().permission() == Permission.READ)
+                .as("%s needs only read permission", method)
+                .isEqualTo(method.kind() == KvMethod.Kind.READ);
+
+        protectsSecret = false;
+        assertThat(method.regionError(call(transport, method, request))).as("%s", method).isNull();
+    }
+
+    /** Builds a valid request. In a batch, the secret key comes after a permitted key. */
+    @SuppressWarnings("unchecked") // the builder comes from the prototype of Q
+    private <Q> Q requestThatAccessesSecret(KvMethod<Q, ?> method) {
+        var marshaller = (PrototypeMarshaller<Q>) method.descriptor().getRequestMarshaller();
+        Message.Builder request =
+                ((Message) Objects.requireNonNull(marshaller.getMessagePrototype()))
+                        .newBuilderForType();
+        RequestId id =
+                RequestId.newBuilder()
+                        .setClientId(method.ordinal())
+                        .setSequence(1)
+                        .setLowestInFlight(1)
+                        .setSessionStartMs(1)
+                        .build();
+        List<ByteString> keys = List.of(KEY, SECRET);
+        for (FieldDescriptor field : request.getDescriptorForType().getFields()) {
+            Object value =
+                    switch (field.getName()) {
+                        case "context" -> store.context();
+                        case "request_id" -> id;
+                        case "key" -> SECRET;
+                        case "keys" -> keys;
+                        case "start_key" -> KEY;
+                        case "limit" -> 10;
+                        case "entries" ->
+                                keys.stream()
+                                        .map(key -> KeyValue.newBuilder().setKey(key).build())
+                                        .toList();
+                        case "operations" ->
+                                keys.stream()
+                                        .map(key ->
+                                                CasOperation.newBuilder()
+                                                        .setKey(key)
+                                                        .setSwap(key)
+                                                        .build())
+                                        .toList();
+                        default -> field.getDefaultValue();
+                    };
+            request.setField(field, value);
+        }
+        return (Q) request.build();
+    }
+
+    @Test
+    void readsOnCallingThreadOnlyIfContextAllowsIt() {
+        RegionPeer region = store.node().regions().iterator().next();
+        List<Thread> readers = new CopyOnWriteArrayList<>();
+
+        DirectCalls.get(store.node(), region, recordingReader(readers, true)).join();
+        DirectCalls.get(store.node(), region, recordingReader(readers, false)).join();
+
+        assertThat(readers.getFirst()).isSameAs(Thread.currentThread());
+        assertThat(readers.getLast().getName()).startsWith("read-");
+    }
+
+    private static RequestContext recordingReader(List<Thread> readers, boolean mayBlock) {
+        return new RequestContext() {
+            @Override
+            public CallerIdentity caller() {
+                return CallerIdentity.EMBEDDED;
+            }
+
+            @Override
+            public boolean mayBlockCallingThread() {
+                return mayBlock;
+            }
+
+            @Override
+            public boolean isCancelled() { // called just before the read
+                readers.add(Thread.currentThread());
+                return false;
+            }
+        };
+    }
+
+    private <Q, R> R call(Transport transport, KvMethod<Q, R> method, Q request) {
+        return switch (transport) {
+            case UNARY ->
+                    ClientCalls.blockingUnaryCall(
+                            store.channel(), method.descriptor(), CallOptions.DEFAULT, request);
+            case STREAM -> callOnStream(Objects.requireNonNull(method.batching()), request);
+            case DIRECT ->
+                    DirectCalls.execute(store.node(), method, request, DirectCalls.EMBEDDED).join();
+        };
+    }
+
+    private <Q, R> R callOnStream(KvMethod.Batching<Q, R> batching, Q request) {
+        // Sends one message, half-closes the stream and waits for its only response.
+        BatchResponse response =
+                ClientCalls.blockingUnaryCall(
+                                store.channel(),
+                                FlareKvGrpc.getBatchCommandsMethod(),
+                                CallOptions.DEFAULT,
+                                BatchCommandsRequest.newBuilder()
+                                        .addCommands(batching.wrapRequest(1, request))
+                                        .build())
+                        .getResponses(0);
+        if (response.hasError()) {
+            throw Status.fromCodeValue(response.getError().getCode())
+                    .withDescription(response.getError().getMessage())
+                    .asRuntimeException();
+        }
+        return Objects.requireNonNull(batching.unwrapResponse(response));
+    }
+
+    private RawPutRequest put(ByteString key) {
+        return RawPutRequest.newBuilder()
+                .setContext(store.context())
+                .setKey(key)
+                .setValue(key)
+                .build();
+    }
+
+    private RawGetRequest get(ByteString key) {
+        return RawGetRequest.newBuilder().setContext(store.context()).setKey(key).build();
+    }
+
+    private static KeyRange only(String key) {
+        return new KeyRange(Bytes.utf8(key), Bytes.utf8(key).next());
+    }
+}
