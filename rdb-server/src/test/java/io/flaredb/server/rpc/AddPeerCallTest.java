@@ -1,6 +1,7 @@
 package io.flaredb.server.rpc;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -9,10 +10,9 @@ import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.server.placement.GrpcStoreAdminClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.placement.StoreAddressCache;
+import io.flaredb.server.request.RequestFailure;
 import io.grpc.Status;
-import io.grpc.stub.StreamObserver;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -20,28 +20,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(60)
 class AddPeerCallTest {
     private static Status statusOf(Runnable call) {
-        CompletableFuture<Status> status = new CompletableFuture<>();
-        Answer<Object> answer =
-                new Answer<>(
-                        new StreamObserver<>() {
-                            @Override
-                            public void onNext(Object response) {}
-
-                            @Override
-                            public void onError(Throwable failure) {
-                                status.complete(Status.fromThrowable(failure));
-                            }
-
-                            @Override
-                            public void onCompleted() {}
-                        },
-                        error -> error);
-        try {
-            call.run();
-        } catch (RuntimeException e) {
-            answer.fail(e);
-        }
-        return status.join();
+        return GrpcStatuses.of(RequestFailure.of(catchThrowable(call::run)));
     }
 
     @Test

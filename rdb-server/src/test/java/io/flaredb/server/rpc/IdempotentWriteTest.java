@@ -174,17 +174,6 @@ class IdempotentWriteTest {
         assertThat(refused.getMinSessionStartMs()).isEqualTo(late + 1);
         RequestId next = id(1).toBuilder().setSessionStartMs(late + 1).build();
         assertThat(swap(next, 1, "two").getSwapped().getVersion()).isEqualTo(2);
-        long noneForgotten = 0;
-        assertThat(RequestCheck.id(next, () -> noneForgotten).sessionStartMillis())
-                .isEqualTo(late + 1);
-    }
-
-    @Test
-    void aRegionTakesTheSessionsThatItAsksFor() {
-        RequestId late = id(1).toBuilder().setSessionStartMs(tooLate()).build();
-
-        assertThat(RequestCheck.id(late, late::getSessionStartMs).sessionStartMillis())
-                .isEqualTo(late.getSessionStartMs());
     }
 
     private static long tooLate() {

@@ -1,0 +1,42 @@
+package io.flaredb.server.request;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.proto.kv.RequestId;
+import java.time.Duration;
+import org.junit.jupiter.api.Test;
+
+class KvRequestValidatorTest {
+    private static final long MAX_SKEW_MILLIS = 1L << 47;
+
+    @Test
+    void acceptsSuccessorOfLatestSessionInRegionThatExpiredNoSessions() {
+        long latest = MAX_SKEW_MILLIS + System.currentTimeMillis();
+        await().until(() -> MAX_SKEW_MILLIS + System.currentTimeMillis() > latest);
+
+        assertThat(
+                        KvRequestValidator.requestId(startingAt(latest + 1), () -> 0)
+                                .sessionStartMillis())
+                .isEqualTo(latest + 1);
+    }
+
+    @Test
+    void acceptsSessionStartThatTheRegionRequires() {
+        long start = MAX_SKEW_MILLIS + System.currentTimeMillis() + Duration.ofDays(1).toMillis();
+
+        assertThat(
+                        KvRequestValidator.requestId(startingAt(start), () -> start)
+                                .sessionStartMillis())
+                .isEqualTo(start);
+    }
+
+    private static RequestId startingAt(long sessionStartMillis) {
+        return RequestId.newBuilder()
+                .setClientId(1)
+                .setSequence(1)
+                .setLowestInFlight(1)
+                .setSessionStartMs(sessionStartMillis)
+                .build();
+    }
+}
