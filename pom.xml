@@ -68,6 +68,8 @@
     <!-- The number of test classes that run concurrently, each on one thread. Many tests mostly wait
          for elections and timeouts. -->
     <flaredb.test.classes>3</flaredb.test.classes>
+    <!-- Whole-process tests with these JUnit tags run only with -Pfull. -->
+    <flaredb.it.excludedTags>full</flaredb.it.excludedTags>
     <flaredb.test.parameters>
       junit.jupiter.execution.parallel.enabled = true
       junit.jupiter.execution.parallel.mode.default = same_thread
@@ -427,6 +429,7 @@
           <artifactId>maven-failsafe-plugin</artifactId>
           <version>${surefire.version}</version>
           <configuration>
+            <excludedGroups>${flaredb.it.excludedTags}</excludedGroups>
             <properties>
               <configurationParameters>${flaredb.test.parameters}</configurationParameters>
             </properties>
@@ -542,6 +545,17 @@
       <!-- The comparison with other systems (scripts/bench-compare.sh). It is not in the default
            build because it downloads those systems and their clients. -->
       <id>compare</id>
+      <modules>
+        <module>tools/compare</module>
+        <module>tools/compare-rheakv</module>
+      </modules>
+    </profile>
+    <profile>
+      <!-- The full test tier: adds the slow whole-process tests and the comparison modules. -->
+      <id>full</id>
+      <properties>
+        <flaredb.it.excludedTags />
+      </properties>
       <modules>
         <module>tools/compare</module>
         <module>tools/compare-rheakv</module>

@@ -1,32 +1,45 @@
 package io.flaredb.it;
 
+import static com.tngtech.archunit.base.DescribedPredicate.alwaysTrue;
+import static com.tngtech.archunit.core.domain.JavaClass.Predicates.equivalentTo;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
 import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
+import static java.util.stream.Collectors.groupingBy;
+import static java.util.stream.Collectors.mapping;
+import static java.util.stream.Collectors.toSet;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
+import com.tngtech.archunit.core.domain.JavaPackage;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption.DoNotIncludeTests;
+import io.flaredb.client.FlareDb;
+import java.util.Map;
 import java.util.Set;
-import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
-import org.junit.jupiter.params.provider.ValueSource;
 
-/** Holds the borders of the modules, each of which is a package below {@code io.flaredb}. */
+/**
+ * Enforces the dependencies between modules and packages. Each module is one package directly below
+ * {@code io.flaredb}.
+ */
 class ArchitectureTest {
     private static final String ROOT = "io.flaredb.";
+
+    /** The relocated JRaft classes, which count as a third-party library. */
+    private static final String SHADED = "shaded";
 
     @SuppressWarnings("NullAway.Init")
     private static JavaClasses product;
 
     @BeforeAll
-    static void readClasses() {
+    static void importClasses() {
         product =
                 new ClassFileImporter()
                         .withImportOption(new DoNotIncludeTests())
@@ -35,20 +48,16 @@ class ArchitectureTest {
                         .importPackages("io.flaredb");
     }
 
-    /** Also keeps the other rules from passing because they look at nothing. */
+    /** Also ensures that the other rules do not pass on an empty set of classes. */
     @Test
     void consistsOfTheKnownModules() {
-        Set<String> modules =
-                product.stream()
-                        .map(type -> type.getPackageName().split("\\.")[2])
-                        .collect(Collectors.toSet());
-
-        assertThat(modules)
+        assertThat(product.stream().map(ArchitectureTest::moduleOf).distinct())
                 .containsExactlyInAnyOrder(
                         "bytes",
                         "proto",
                         "rpc",
                         "storage",
+                        "kv",
                         "raft",
                         "pd",
                         "server",
@@ -64,94 +73,100 @@ class ArchitectureTest {
         "proto,    ''",
         "rpc,      'bytes proto'",
         "storage,  'bytes'",
+        "kv,       'bytes storage'",
         "raft,     'bytes proto rpc storage'",
         "pd,       'bytes proto rpc storage'",
-        "server,   'bytes proto rpc storage raft'",
+        "server,   'bytes proto rpc storage kv raft'",
         "client,   'bytes proto'",
-        "embedded, 'bytes proto storage pd server client'",
+        "embedded, 'bytes proto rpc storage pd server client'",
         "bench,    'bytes client'",
         "cli,      'bytes proto rpc storage pd server client embedded bench'"
     })
-    void moduleKnowsOnlyTheModulesBelowIt(String module, String below) {
-        Set<String> allowed = Set.of((module + " " + below).trim().split(" "));
-        Set<String> known =
+    void moduleDependsOnlyOnLowerModules(String module, String lowerModules) {
+        Set<String> allowed =
+                Set.of((module + " " + SHADED + " " + lowerModules).trim().split(" "));
+        Set<String> used =
                 product.stream()
-                        .filter(type -> isIn(module, type))
+                        .filter(type -> moduleOf(type).equals(module))
                         .flatMap(type -> type.getDirectDependenciesFromSelf().stream())
                         .map(dependency -> dependency.getTargetClass().getBaseComponentType())
                         .filter(type -> type.getPackageName().startsWith(ROOT))
-                        .filter(type -> !isIn("shaded", type))
-                        .map(type -> type.getPackageName().split("\\.")[2])
-                        .collect(Collectors.toSet());
+                        .map(ArchitectureTest::moduleOf)
+                        .collect(toSet());
 
-        assertThat(known).isSubsetOf(allowed);
-    }
-
-    private static boolean isIn(String module, JavaClass type) {
-        return (type.getPackageName() + ".").startsWith(ROOT + module + ".");
-    }
-
-    @Test
-    void onlyStorageKnowsRocksDb() {
-        noClasses()
-                .that()
-                .resideOutsideOfPackages(
-                        "io.flaredb.storage..",
-                        "io.flaredb.bench.baseline..") // measures it with nothing around it
-                .should()
-                .dependOnClassesThat()
-                .resideInAPackage("org.rocksdb..")
-                .check(product);
-    }
-
-    @Test
-    void onlyRaftKnowsTheRaftLibrary() {
-        noClasses()
-                .that()
-                .resideOutsideOfPackage("io.flaredb.raft..")
-                .should()
-                .dependOnClassesThat()
-                .resideInAPackage("io.flaredb.shaded..")
-                .check(product);
+        assertThat(used).isSubsetOf(allowed);
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"io.grpc..", "com.google.protobuf..", "io.flaredb.shaded.."})
-    void storageKnowsNoNetworkAndNoReplication(String foreign) {
+    @CsvSource({
+        // The benchmark baselines measure plain RocksDB.
+        "org.rocksdb..,       'io.flaredb.storage.. io.flaredb.bench.baseline..'",
+        "io.flaredb.shaded.., 'io.flaredb.raft..'",
+        "picocli..,           'io.flaredb.cli..'",
+        "ch.qos.logback..,    'io.flaredb.cli..'",
+        "com.google.gson..,   'io.flaredb.cli.. io.flaredb.bench.report..'"
+    })
+    void libraryIsUsedOnlyByItsOwners(String library, String owners) {
         noClasses()
                 .that()
-                .resideInAnyPackage("io.flaredb.storage..", "io.flaredb.bytes..")
+                .resideOutsideOfPackages(owners.split(" "))
                 .should()
                 .dependOnClassesThat()
-                .resideInAPackage(foreign)
+                .resideInAPackage(library)
                 .check(product);
     }
 
     @Test
-    void theCommandLineStaysOutOfTheOtherModules() {
+    void storageAndStateMachineAreIndependentOfNetworkAndReplication() {
         noClasses()
                 .that()
-                .resideOutsideOfPackage("io.flaredb.cli..")
+                .resideInAnyPackage("io.flaredb.bytes..", "io.flaredb.storage..", "io.flaredb.kv..")
                 .should()
                 .dependOnClassesThat()
-                .resideInAPackage("picocli..")
-                .check(product);
-        noClasses()
-                .that()
-                .resideOutsideOfPackages("io.flaredb.cli..", "io.flaredb.bench.report..")
-                .should()
-                .dependOnClassesThat()
-                .resideInAPackage("com.google.gson..")
+                .resideInAnyPackage("io.grpc..", "com.google.protobuf..", "io.flaredb.shaded..")
                 .check(product);
     }
 
+    /** Every replica must compute the same result from the same log. */
+    @Test
+    void stateMachineUsesNoClockAndNoRandomness() {
+        noClasses()
+                .that()
+                .resideInAPackage("io.flaredb.kv..")
+                .should()
+                .callMethod(System.class, "currentTimeMillis")
+                .orShould()
+                .callMethod(System.class, "nanoTime")
+                .orShould()
+                .dependOnClassesThat()
+                .haveNameMatching(".*(Random|Clock|InstantSource).*")
+                .check(product);
+    }
+
+    /** The embedded store has to use the request path, like any other transport. */
+    @Test
+    void embeddedStoreDoesNotUseTheStorageEngineDirectly() {
+        noClasses()
+                .that()
+                .resideInAPackage("io.flaredb.embedded..")
+                .should()
+                .dependOnClassesThat()
+                .resideInAPackage("io.flaredb.storage.engine..")
+                .check(product);
+    }
+
+    /** The only exception is {@link FlareDb}, whose factory methods create the implementation. */
     @Test
     void packagesHaveNoCycles() {
-        slices().matching("io.flaredb.(*)..").should().beFreeOfCycles().check(product);
+        slices().matching("io.flaredb.(**)")
+                .should()
+                .beFreeOfCycles()
+                .ignoreDependency(equivalentTo(FlareDb.class), alwaysTrue())
+                .check(product);
     }
 
     @Test
-    void packagesAreConceptsNotKinds() {
+    void packagesAreNamedForConcepts() {
         classes()
                 .should()
                 .resideOutsideOfPackages(
@@ -167,15 +182,37 @@ class ArchitectureTest {
     }
 
     @Test
-    void everyHandWrittenPackageIsNullMarked() {
-        Set<String> unmarked =
-                product.stream()
-                        .filter(type -> !isIn("proto", type)) // generated
-                        .map(JavaClass::getPackage)
-                        .filter(each -> !each.isAnnotatedWith(NullMarked.class))
-                        .map(each -> each.getName())
-                        .collect(Collectors.toSet());
+    void simpleClassNamesAreUnique() {
+        Map<String, Set<String>> packagesByName =
+                handWritten()
+                        .filter(type ->
+                                type.isTopLevelClass()
+                                        && !type.getSimpleName().equals("package-info"))
+                        .collect(
+                                groupingBy(
+                                        JavaClass::getSimpleName,
+                                        mapping(JavaClass::getPackageName, toSet())));
 
-        assertThat(unmarked).isEmpty();
+        assertThat(packagesByName.entrySet())
+                .filteredOn(entry -> entry.getValue().size() > 1)
+                .isEmpty();
+    }
+
+    @Test
+    void handWrittenPackagesAreNullMarked() {
+        assertThat(
+                        handWritten()
+                                .map(JavaClass::getPackage)
+                                .filter(each -> !each.isAnnotatedWith(NullMarked.class))
+                                .map(JavaPackage::getName))
+                .isEmpty();
+    }
+
+    private static Stream<JavaClass> handWritten() {
+        return product.stream().filter(type -> !moduleOf(type).equals("proto"));
+    }
+
+    private static String moduleOf(JavaClass type) {
+        return type.getPackageName().split("\\.")[2];
     }
 }

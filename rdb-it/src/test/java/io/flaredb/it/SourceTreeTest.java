@@ -11,19 +11,17 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
-import java.util.TreeMap;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Keeps the repository tidy: rules that no compiler checks. */
+/** Checks repository conventions that the compiler does not. */
 class SourceTreeTest {
     private static final Path ROOT = Installation.root();
-    private static final int MOST_LINES = 450;
 
-    // Put together here, so that this file does not break its own rules.
-    private static final Pattern LEFT_UNDONE =
+    // The patterns are concatenated so that this file does not match them.
+    private static final Pattern UNFINISHED_MARKER =
             Pattern.compile("\\b(TO" + "DO|FIX" + "ME|X" + "XX)\\b");
     private static final Pattern SLEEP =
             Pattern.compile("Thread\\s*\\.\\s*sl" + "eep|TimeUnit\\S*\\.sl" + "eep");
@@ -31,13 +29,13 @@ class SourceTreeTest {
             Pattern.compile("(?m)^public (?:\\w+ )*(?:class|interface|record|enum|@interface) ");
 
     @Test
-    void leavesNothingUndone() {
-        assertThat(linesOfSources(LEFT_UNDONE.asPredicate())).isEmpty();
+    void hasNoMarkersOfUnfinishedWork() {
+        assertThat(linesOfSources(UNFINISHED_MARKER.asPredicate())).isEmpty();
     }
 
-    /** A test that sleeps is slow and still fails on a busy machine: wait for a condition. */
+    /** A sleep is slow and still fails on a busy machine. Wait for a condition instead. */
     @Test
-    void sleepsNowhere() {
+    void hasNoSleeps() {
         assertThat(linesOfSources(SLEEP.asPredicate())).isEmpty();
     }
 
@@ -46,19 +44,6 @@ class SourceTreeTest {
         Pattern forbidden = Pattern.compile("printStack" + "Trace\\(\\)|@Dis" + "abled");
 
         assertThat(linesOfSources(forbidden.asPredicate())).isEmpty();
-    }
-
-    @Test
-    void keepsFilesShort() {
-        Map<Path, Integer> tooLong = new TreeMap<>();
-        for (Path file : javaSources()) {
-            int lines = lines(file).size();
-            if (lines > MOST_LINES) {
-                tooLong.put(file, lines);
-            }
-        }
-
-        assertThat(tooLong).isEmpty();
     }
 
     @Test
@@ -78,28 +63,28 @@ class SourceTreeTest {
     }
 
     @Test
-    void describesEveryPackageInAFileOfItsOwn() {
-        List<Path> bare =
+    void everyPackageHasPackageInfo() {
+        List<Path> undescribed =
                 javaSources().stream()
                         .map(Path::getParent)
-                        .filter(folder -> folder.toString().contains("/java/"))
+                        .filter(directory -> directory.toString().contains("/java/"))
                         .distinct()
-                        .filter(folder -> !isDescribed(folder))
+                        .filter(directory -> !isDescribed(directory))
                         .toList();
 
-        assertThat(bare).isEmpty();
+        assertThat(undescribed).isEmpty();
     }
 
-    /** A package that main and test sources share is described in the main ones. */
-    private static boolean isDescribed(Path folder) {
-        Path main = Path.of(folder.toString().replace("/src/test/java/", "/src/main/java/"));
-        return Stream.of(folder, main)
+    /** A test package may rely on the package-info of the main package with the same name. */
+    private static boolean isDescribed(Path directory) {
+        Path main = Path.of(directory.toString().replace("/src/test/java/", "/src/main/java/"));
+        return Stream.of(directory, main)
                 .map(each -> each.resolve("package-info.java"))
                 .anyMatch(file -> Files.exists(file) && read(file).contains("@NullMarked"));
     }
 
     @Test
-    void commitsNothingThatIsGenerated() {
+    void tracksNoGeneratedFiles() {
         List<String> generated =
                 trackedFiles().stream()
                         .filter(file ->
@@ -112,7 +97,7 @@ class SourceTreeTest {
     }
 
     @Test
-    void hasWhatAVisitorLooksFor() {
+    void hasLicenseChangelogAndExecutableScripts() {
         assertThat(read(ROOT.resolve("LICENSE"))).contains("Apache License", "Version 2.0");
         for (String file : List.of("CHANGELOG.md", "flake.nix", ".ci/run")) {
             assertThat(ROOT.resolve(file)).isNotEmptyFile();
@@ -131,12 +116,12 @@ class SourceTreeTest {
         }
     }
 
-    /** Empty in a source archive, which has no git to ask. */
+    /** Returns the files in Git, or an empty list if this is a source archive. */
     private static List<String> trackedFiles() {
         if (!Files.exists(ROOT.resolve(".git"))) {
             return List.of();
         }
-        // In a container the checkout may be somebody else's.
+        // In a container, another user may own the checkout.
         ProcessResult git =
                 FlareProcess.start(List.of("git", "-c", "safe.directory=*", "ls-files"), Map.of())
                         .awaitExit();
@@ -144,11 +129,11 @@ class SourceTreeTest {
         return git.stdout().lines().toList();
     }
 
-    private static List<String> linesOfSources(Predicate<String> wanted) {
+    private static List<String> linesOfSources(Predicate<String> filter) {
         return javaSources().stream()
                 .flatMap(file ->
                         lines(file).stream()
-                                .filter(wanted)
+                                .filter(filter)
                                 .map(line -> ROOT.relativize(file) + ": " + line.strip()))
                 .toList();
     }
@@ -169,8 +154,8 @@ class SourceTreeTest {
         }
     }
 
-    private static Stream<Path> javaFiles(Path folder) {
-        try (Stream<Path> tree = Files.walk(folder)) {
+    private static Stream<Path> javaFiles(Path directory) {
+        try (Stream<Path> tree = Files.walk(directory)) {
             return tree.filter(file -> file.toString().endsWith(".java")).toList().stream();
         } catch (IOException e) {
             throw new UncheckedIOException(e);

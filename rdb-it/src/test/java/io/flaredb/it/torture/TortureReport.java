@@ -115,8 +115,8 @@ record TortureReport(
         lines.addAll(timeline.lines());
         lines.add("```");
         Files.write(options.report().resolve("report.md"), lines);
-        new AvailabilityPlot(stats.perSecond(), timeline.spans())
-                .write(options.report().resolve("availability.png"));
+        AvailabilityPlot.write(
+                options.report().resolve("availability.png"), stats.perSecond(), timeline.spans());
     }
 
     private void operations(List<String> lines) {

@@ -159,6 +159,6 @@ final class CasBatchClient {
     }
 
     private static IllegalStateException unexpected(WriteOutcome resolution) {
-        return new IllegalStateException("a batch of swaps came to " + resolution);
+        return new IllegalStateException("a CAS batch resolved to " + resolution);
     }
 }

@@ -123,7 +123,7 @@ final class CasClient {
     }
 
     private static IllegalStateException unexpected(WriteOutcome resolution) {
-        return new IllegalStateException("a swap came to " + resolution);
+        return new IllegalStateException("a CAS write resolved to " + resolution);
     }
 
     private static String text(Bytes bytes) {

@@ -139,6 +139,6 @@ final class RawClient {
     }
 
     private static IllegalStateException unexpected(WriteOutcome resolution) {
-        return new IllegalStateException("a raw write came to " + resolution);
+        return new IllegalStateException("a raw write resolved to " + resolution);
     }
 }
