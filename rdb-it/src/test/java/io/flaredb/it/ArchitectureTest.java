@@ -43,7 +43,7 @@ class ArchitectureTest {
         product =
                 new ClassFileImporter()
                         .withImportOption(new DoNotIncludeTests())
-                        .withImportOption(location -> !location.contains("/rdb-it/"))
+                        .withImportOption(location -> !location.contains("io/flaredb/it/"))
                         .withImportOption(location -> !location.contains("io/flaredb/shaded/"))
                         .importPackages("io.flaredb");
     }
