@@ -98,7 +98,7 @@ class EmbeddedFlareDbTest {
         try (FlareDb first = open(original)) {
             assertThatThrownBy(() -> open(copy))
                     .isInstanceOf(RequestRejectedException.class)
-                    .hasMessageContaining("a copy of its data folder is open");
+                    .hasMessageContaining("a copy of its data directory is open");
             first.raw().put(KEY, VALUE);
         }
         open(copy).close();

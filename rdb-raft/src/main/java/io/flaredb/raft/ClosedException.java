@@ -1,6 +1,6 @@
 package io.flaredb.raft;
 
-/** The replica is closed or has failed; what was asked surely had no effect. */
+/** Indicates that the replica is closed or has failed. The operation had no effect. */
 public final class ClosedException extends RaftFailure {
     private static final long serialVersionUID = 1L;
 

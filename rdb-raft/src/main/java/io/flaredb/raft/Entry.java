@@ -3,12 +3,12 @@ package io.flaredb.raft;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A proposal that was committed.
+ * A committed Raft log entry.
  *
- * @param index its place in the log, unsigned; grows, but not always by one
- * @param term of the leader that proposed it
- * @param bytes what was proposed; not copied: must not be changed
- * @param decoded what the bytes were made of, if they were proposed here and it was told; null:
- *     they are all there is
+ * @param index the log index, unsigned; indexes increase but are not always consecutive
+ * @param term the term of the leader that proposed the entry
+ * @param bytes the proposed data; it is not copied and must not be modified
+ * @param decoded the decoded form of {@code bytes} if the entry was proposed on this replica with
+ *     one, otherwise null
  */
 public record Entry(long index, long term, byte[] bytes, @Nullable Object decoded) {}

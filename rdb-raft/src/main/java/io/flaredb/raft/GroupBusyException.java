@@ -1,8 +1,9 @@
 package io.flaredb.raft;
 
 /**
- * The group cannot take this at the moment, say because too much waits, or leadership or members
- * are just being changed; it surely had no effect. Trying again later makes sense.
+ * Indicates that the group is temporarily unable to accept the operation, for example because its
+ * proposal queue is full or a leadership transfer or configuration change is in progress. The
+ * operation had no effect and can be retried.
  */
 public final class GroupBusyException extends RaftFailure {
     private static final long serialVersionUID = 1L;

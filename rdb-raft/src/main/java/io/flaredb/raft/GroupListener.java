@@ -1,14 +1,15 @@
 package io.flaredb.raft;
 
 /**
- * Told of what happens to a group. Called in the order of the log, mostly by the thread that
- * applies the group's entries, but also by the one that registers this or closes the group: must
- * not block.
+ * Receives a group's leadership and configuration changes, in log order.
+ *
+ * <p>Callbacks must not block. They usually run on the group's apply thread, but also on the thread
+ * that registers the listener or closes the group.
  */
 public interface GroupListener {
-    /** Another leader, another role, or none. */
+    /** Called when the leader or this replica's role changes. */
     void stateChanged(GroupState state);
 
-    /** A change of members is committed; not called for the steps on the way there. */
+    /** Called when a configuration change is committed. A joint configuration is never reported. */
     default void membersChanged(RaftConfiguration members) {}
 }

@@ -3,20 +3,22 @@ package io.flaredb.raft;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a replica knows about its group.
+ * A replica's current view of its Raft group.
  *
- * @param role its own part
- * @param leader whom it takes for the leader; null: nobody at the moment
- * @param term of that leader, or of the last one
+ * @param role the role of this replica
+ * @param leader the current leader, or null if none is known
+ * @param term the term of the current leader, or of the last known leader
  */
 public record GroupState(Role role, @Nullable RaftPeer leader, long term) {
-    /** A replica's part in its group. */
+    /** The role of a replica in its group. */
     public enum Role {
-        /** Follows a leader, looks for one, or only listens. */
+        /** A follower, candidate or learner. */
         FOLLOWER,
-        /** Takes proposals: everything committed in earlier terms is applied. */
+        /**
+         * The leader. It accepts proposals and has applied all entries committed in earlier terms.
+         */
         LEADER,
-        /** Has failed: takes part in nothing until it is started anew. */
+        /** The replica has failed or is closed. It does not participate until it is restarted. */
         FAILED
     }
 }

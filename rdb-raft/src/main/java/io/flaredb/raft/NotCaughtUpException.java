@@ -1,8 +1,11 @@
 package io.flaredb.raft;
 
 /**
- * A change of members was given up while a new one was catching up. No log names it as a member, so
- * its replica can be removed; after any other failure a log may.
+ * Indicates that a configuration change was aborted because the new peer did not catch up with the
+ * leader.
+ *
+ * <p>No log lists the peer as a member, so its replica can safely be removed. Other failures give
+ * no such guarantee.
  */
 public final class NotCaughtUpException extends RaftFailure {
     private static final long serialVersionUID = 1L;

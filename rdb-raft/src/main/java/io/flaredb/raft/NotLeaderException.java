@@ -3,7 +3,7 @@ package io.flaredb.raft;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** This replica does not lead; what was asked surely had no effect. */
+/** Indicates that this replica is not the leader. The operation had no effect. */
 public final class NotLeaderException extends RaftFailure {
     private static final long serialVersionUID = 1L;
 
@@ -14,7 +14,7 @@ public final class NotLeaderException extends RaftFailure {
         this.leader = leader;
     }
 
-    /** Who leads, as far as is known here. */
+    /** Returns the current leader, if this replica knows it. */
     public Optional<RaftPeer> leader() {
         return Optional.ofNullable(leader);
     }

@@ -3,12 +3,12 @@ package io.flaredb.raft;
 import java.util.List;
 
 /**
- * Who is in a group.
+ * The membership of a Raft group.
  *
- * @param voters those whose majority decides
+ * @param voters the voting peers; a majority of them forms a quorum
  */
 public record RaftConfiguration(List<RaftPeer> voters) {
-    /** Of a replica that waits to be told by the group's leader. */
+    /** The configuration of a joining replica that has not yet received one from the leader. */
     public static final RaftConfiguration UNKNOWN = new RaftConfiguration(List.of());
 
     public RaftConfiguration {

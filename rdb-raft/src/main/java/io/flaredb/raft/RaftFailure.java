@@ -2,7 +2,7 @@ package io.flaredb.raft;
 
 import org.jspecify.annotations.Nullable;
 
-/** Why a group did not do what it was asked to. */
+/** The base class of the exceptions with which Raft group operations fail. */
 public abstract sealed class RaftFailure extends RuntimeException
         permits NotLeaderException,
                 GroupBusyException,
@@ -12,7 +12,7 @@ public abstract sealed class RaftFailure extends RuntimeException
     private static final long serialVersionUID = 1L;
 
     RaftFailure(String message, @Nullable Throwable cause) {
-        // No stack trace: these are answers, and there are many of them while a leader is lost.
+        // No stack trace: these failures are expected, and frequent while a group has no leader.
         super(message, cause, false, false);
     }
 }

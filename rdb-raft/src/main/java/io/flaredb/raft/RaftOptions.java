@@ -3,15 +3,16 @@ package io.flaredb.raft;
 import java.time.Duration;
 
 /**
- * How a store runs its groups.
+ * The settings shared by all Raft groups on a store.
  *
- * @param clusterId unsigned, not 0; groups of different clusters never hear each other
- * @param storeId this store, unsigned, not 0
- * @param snapshotAfterEntries applied entries after which the log is cut again, if it has not grown
- *     by 64 MiB before, or, where it has no other replica, the store's logs together have; at least
- *     1
- * @param sendBytesPerSecond most that this store sends to replicas that start anew, together; at
- *     least 1
+ * @param clusterId the cluster ID, unsigned and nonzero; groups of different clusters ignore each
+ *     other's messages
+ * @param storeId the ID of this store, unsigned and nonzero
+ * @param timing the election timeout settings
+ * @param snapshotAfterEntries the number of applied entries that triggers a snapshot and log
+ *     compaction; at least 1. Compaction is also triggered by 64 MiB of applied entries, counted
+ *     across the whole store for regions with a single voter
+ * @param sendBytesPerSecond the rate limit for all outgoing snapshots combined; at least 1
  */
 public record RaftOptions(
         long clusterId,
@@ -21,25 +22,28 @@ public record RaftOptions(
         long sendBytesPerSecond) {
     public RaftOptions {
         if (clusterId == 0 || storeId == 0) {
-            throw new IllegalArgumentException("cluster and store id must not be 0");
+            throw new IllegalArgumentException("cluster ID and store ID must not be 0");
         }
         requirePositive("raft.snapshot-after-entries", snapshotAfterEntries);
         requirePositive("raft.send-bytes-per-second", sendBytesPerSecond);
     }
 
-    /** Sends 64 MiB/s. */
+    /** Creates options with a snapshot rate limit of 64 MiB/s. */
     public RaftOptions(long clusterId, long storeId, RaftTiming timing, long snapshotAfterEntries) {
         this(clusterId, storeId, timing, snapshotAfterEntries, 64L << 20);
     }
 
-    /** An election timeout of 1 s, a cut every 100,000 entries, 64 MiB/s. */
+    /**
+     * Returns the defaults: a 1 s election timeout, a snapshot every 100,000 entries, and a
+     * snapshot rate limit of 64 MiB/s.
+     */
     public static RaftOptions defaults(long clusterId, long storeId) {
         return new RaftOptions(clusterId, storeId, RaftTiming.of(Duration.ofSeconds(1)), 100_000);
     }
 
     private static void requirePositive(String key, long value) {
         if (value < 1) {
-            throw new IllegalArgumentException(key + " is " + value + ": allowed are 1 and more");
+            throw new IllegalArgumentException(key + " is " + value + "; it must be at least 1");
         }
     }
 }

@@ -1,8 +1,10 @@
 package io.flaredb.raft;
 
 /**
- * The entry may have had its effect, may yet have it, or may never: the leader was lost. Or
- * somebody was asked to lead, did not within an election timeout, and may yet be elected.
+ * Indicates that an operation may or may not have taken effect, and may still do so.
+ *
+ * <p>This happens when leadership is lost after an entry was proposed, or when the target of a
+ * leadership transfer is not elected within an election timeout.
  */
 public final class RaftOutcomeUnknownException extends RaftFailure {
     private static final long serialVersionUID = 1L;

@@ -1,19 +1,19 @@
 package io.flaredb.raft;
 
 /**
- * One replica of a region.
+ * Identifies one replica of a region.
  *
- * <p>Replicas are known by their ids and never by an address, so a store may move; and a replica
- * that is made anew on the same store gets a new peer id, so votes that the lost one gave bind
- * nobody.
+ * <p>Peers are identified by ID rather than by address, so a store can change its address. A
+ * replica that is recreated on the same store gets a new peer ID, so it is not bound by the votes
+ * of its predecessor.
  *
- * @param storeId the store it lies on, unsigned, not 0
- * @param peerId unsigned, not 0, never reused
+ * @param storeId the ID of the store that hosts the replica, unsigned and nonzero
+ * @param peerId the ID of the replica, unsigned, nonzero and never reused
  */
 public record RaftPeer(long storeId, long peerId) {
     public RaftPeer {
         if (storeId == 0 || peerId == 0) {
-            throw new IllegalArgumentException("store and peer id must not be 0");
+            throw new IllegalArgumentException("store ID and peer ID must not be 0");
         }
     }
 

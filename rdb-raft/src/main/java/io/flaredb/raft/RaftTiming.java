@@ -3,30 +3,33 @@ package io.flaredb.raft;
 import java.time.Duration;
 
 /**
- * When a group acts of its own accord. A heartbeat is sent ten times per election timeout.
+ * The election timeout settings of a Raft group. The leader sends ten heartbeats per election
+ * timeout.
  *
- * @param electionTimeout silence after which a follower looks for a new leader, plus a random part
- *     of {@code electionSpread}; 100 ms to 60 s. With a hundred groups, take 5 s or more
- * @param electionSpread keeps followers from standing for election at the same moment; 50 ms to 60
- *     s
+ * @param electionTimeout the minimum time without a message from the leader before a follower
+ *     starts an election; 100 ms to 60 s. Use at least 5 s for a hundred groups
+ * @param electionSpread the maximum random delay added to the timeout to avoid split votes; 50 ms
+ *     to 60 s
  */
 public record RaftTiming(Duration electionTimeout, Duration electionSpread) {
     public static final Duration LONGEST = Duration.ofSeconds(60);
 
     public RaftTiming {
-        check("raft.election-timeout", electionTimeout, Duration.ofMillis(100));
-        check("raft.election-spread", electionSpread, Duration.ofMillis(50));
+        requireInRange("raft.election-timeout", electionTimeout, Duration.ofMillis(100));
+        requireInRange("raft.election-spread", electionSpread, Duration.ofMillis(50));
     }
 
-    /** Elections after once to one and a half times so much silence. */
+    /**
+     * Returns settings that randomize the timeout between 1 and 1.5 times {@code electionTimeout}.
+     */
     public static RaftTiming of(Duration electionTimeout) {
         return new RaftTiming(electionTimeout, electionTimeout.dividedBy(2));
     }
 
-    private static void check(String key, Duration value, Duration min) {
+    private static void requireInRange(String key, Duration value, Duration min) {
         if (value.compareTo(min) < 0 || value.compareTo(LONGEST) > 0) {
             throw new IllegalArgumentException(
-                    key + " is " + value + ": allowed are " + min + " to " + LONGEST);
+                    key + " is " + value + "; it must be between " + min + " and " + LONGEST);
         }
     }
 }

@@ -4,48 +4,49 @@ import io.flaredb.bytes.KeyRange;
 import java.util.List;
 
 /**
- * What a group replicates. Its records lie in the engine's key range, written through {@code
- * Replicas.newBatch()} under the group's region id.
+ * The replicated state machine of a Raft group. Its data is a key range in the storage engine,
+ * written in storage batches under the group's region ID.
  *
- * <p>All methods are called by one thread at a time. An exception ends the replica: it takes part
- * in nothing until it is started anew.
+ * <p>Methods are called by one thread at a time unless noted otherwise. An exception stops the
+ * replica until it is restarted.
  *
- * @param <R> what an entry comes to, for who proposed it
+ * @param <R> the result of applying an entry, which is returned to the proposer
  */
 public interface StateMachine<R> {
     /**
-     * Applies entries in one batch: their effects and the index of the last of them must reach the
-     * engine together. Must come to the same on every replica.
+     * Applies committed entries. The implementation must be deterministic, and must write the
+     * effects of the entries atomically with the index of the last one.
      *
-     * @param entries at least one, in the order of the log; none was applied before
-     * @return one for each entry
+     * @param entries one or more entries in log order, none of which has been applied before
+     * @return one result per entry
      */
     List<R> apply(List<Entry> entries);
 
-    /** Where the group's records lie: what a replica that starts anew is sent. */
+    /** Returns the key range of the group's data, which is the content of a snapshot. */
     KeyRange range();
 
     /**
-     * What else a replica that starts anew must know, say the region's descriptor. Called when a
-     * snapshot is sent, by another thread than {@link #apply}.
+     * Returns metadata to send with a snapshot, such as the region descriptor. Called on the
+     * snapshot sender's thread, concurrently with {@link #apply}.
      */
     default byte[] describe() {
         return new byte[0];
     }
 
     /**
-     * The members there were when this replica last heard of a change: whom it asks for its records
-     * if their installation was cut short, besides those that its log knows.
+     * Returns the peers in the last configuration known to this replica. After an interrupted
+     * snapshot install, the replica requests a new snapshot from these peers and from those in its
+     * last snapshot.
      */
     default List<RaftPeer> lastMembers() {
         return List.of();
     }
 
     /**
-     * The records were replaced by those of another replica. What this writes must be durable when
-     * it returns. May come again for the same records, after a crash.
+     * Called after a snapshot from another replica has replaced the data. Any writes must be
+     * durable when this method returns. After a crash it may be called again for the same snapshot.
      *
-     * @param description what {@link #describe()} said there
+     * @param metadata the result of {@link #describe()} on the sender
      */
-    default void installed(byte[] description) {}
+    default void installed(byte[] metadata) {}
 }

@@ -3,8 +3,11 @@ package io.flaredb.raft;
 import io.flaredb.rpc.HostAndPort;
 import org.jspecify.annotations.Nullable;
 
-/** Where stores are reached. Asked whenever a connection is made: must answer from memory. */
+/**
+ * Resolves store IDs to network addresses. It is called for outgoing Raft messages, so it must be
+ * thread-safe and must not block.
+ */
 public interface StoreAddresses {
-    /** Null: not known at the moment. */
+    /** Returns the store's address, or null if it is currently unknown. */
     @Nullable HostAndPort of(long storeId);
 }

@@ -10,9 +10,9 @@ import io.flaredb.shaded.jraft.Status;
 import io.flaredb.shaded.jraft.error.RaftError;
 import org.jspecify.annotations.Nullable;
 
-/** What it means for who asked a group that the library does not do it. */
+/** Maps JRaft status codes to {@link RaftFailure} exceptions. */
 record JRaftStatusMapper(RaftGroup<?> group) {
-    /** Of what has no effect if it fails, or may be asked for again in any case. */
+    /** Maps the failure of an operation that had no effect or is always safe to retry. */
     RaftFailure of(Status status) {
         @Nullable RaftError error = status.getRaftError();
         if (error == RaftError.EPERM || error == RaftError.ENOENT) {
@@ -21,26 +21,31 @@ record JRaftStatusMapper(RaftGroup<?> group) {
         if (error == RaftError.ENODESHUTDOWN || error == RaftError.ESHUTDOWN) {
             return closed();
         }
-        String why = String.valueOf(status.getErrorMsg());
+        String message = String.valueOf(status.getErrorMsg());
         return error == RaftError.ECATCHUP
-                ? new NotCaughtUpException(why)
-                : new GroupBusyException(why);
+                ? new NotCaughtUpException(message)
+                : new GroupBusyException(message);
     }
 
     /**
-     * Of a change of members. As with a {@link Proposal}, only the text tells whether it was not
-     * begun, or is in a log that the next leader may have.
+     * Maps the failure of a configuration change. As for a {@link Proposal}, only the message text
+     * distinguishes a change that never started from one that the next leader may commit.
      */
     RaftFailure ofChange(Status status) {
         return status.getRaftError() == RaftError.EPERM
                         && !RaftGroup.NOT_LEADER.equals(status.getErrorMsg())
                 ? new RaftOutcomeUnknownException(
-                        "the change's fate is unknown: " + status.getErrorMsg())
+                        "the outcome of the configuration change is unknown: "
+                                + status.getErrorMsg())
                 : of(status);
     }
 
     ClosedException closed() {
         return new ClosedException(
-                "replica " + group.self() + " of region " + group.region() + " does not run here");
+                "replica "
+                        + group.self()
+                        + " of region "
+                        + group.region()
+                        + " is not running on this store");
     }
 }

@@ -14,7 +14,7 @@ import io.flaredb.shaded.jraft.storage.SnapshotStorage;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.util.function.Consumer;
 
-/** Gives the library the storage of one group. */
+/** Supplies JRaft with the log, hard state and snapshot storage of one group. */
 final class JRaftStorageFactory implements JRaftServiceFactory {
     private final RaftLog log;
     private final SnapshotManager snapshots;

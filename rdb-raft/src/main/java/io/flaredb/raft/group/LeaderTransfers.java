@@ -15,15 +15,13 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** Transfers of a group's leadership that wait to see who leads then. Thread-safe. */
+/** Tracks a group's pending leadership transfers until the next leader is known. Thread-safe. */
 final class LeaderTransfers {
     private final RaftPeer self;
-    private final List<Transfer> waiting = new CopyOnWriteArrayList<>();
-    private volatile long lastTerm; // in which somebody was asked to take over
+    private final List<Transfer> pending = new CopyOnWriteArrayList<>();
+    private volatile long lastTerm; // the last term in which a transfer was requested
 
-    /**
-     * @param to null: whoever it is
-     */
+    /** A pending transfer to the peer {@code to}, or to any other peer if that is null. */
     private record Transfer(@Nullable RaftPeer to, CompletableFuture<Void> done) {}
 
     LeaderTransfers(RaftPeer self) {
@@ -31,58 +29,63 @@ final class LeaderTransfers {
     }
 
     /**
-     * Begins to hand the lead over.
+     * Starts a leadership transfer.
      *
-     * @param term that this replica leads in
-     * @param asking asks for it; null: it is under way, else why not
-     * @return done when the other leads
+     * @param term the term in which this replica is the leader
+     * @param request requests the transfer; returns null if it started, otherwise the failure
+     * @return a future that completes when the target is the leader
      */
     synchronized CompletableFuture<Void> begin(
-            @Nullable RaftPeer to, long term, Supplier<@Nullable RaftFailure> asking) {
-        long before = lastTerm;
+            @Nullable RaftPeer to, long term, Supplier<@Nullable RaftFailure> request) {
+        long previousTerm = lastTerm;
         lastTerm = term;
         Transfer transfer = new Transfer(to, new CompletableFuture<>());
-        waiting.add(transfer); // first: it may be over before who was asked has answered
-        RaftFailure refusal = asking.get();
-        if (refusal != null) {
-            lastTerm = before;
-            waiting.remove(transfer);
-            transfer.done().completeExceptionally(refusal);
+        // Register first: the transfer may finish before the request returns.
+        pending.add(transfer);
+        RaftFailure rejection = request.get();
+        if (rejection != null) {
+            lastTerm = previousTerm;
+            pending.remove(transfer);
+            transfer.done().completeExceptionally(rejection);
         }
         return transfer.done();
     }
 
     /**
-     * Where all answer, whoever the library finds furthest. In an idle group the dead are as far as
-     * the others: where somebody is silent, anyone who is not.
+     * Chooses the target of a transfer. If all followers are alive, JRaft picks the most up-to-date
+     * one. Otherwise this method picks a random live follower, because in an idle group a dead
+     * follower is as up to date as the others.
      */
-    PeerId successor(Node running) {
+    PeerId successor(Node node) {
         try {
-            List<PeerId> alive = new ArrayList<>(running.listAlivePeers());
+            List<PeerId> alive = new ArrayList<>(node.listAlivePeers());
             alive.remove(PeerIdCodec.of(self));
-            return alive.isEmpty() || alive.size() == running.listPeers().size() - 1
+            return alive.isEmpty() || alive.size() == node.listPeers().size() - 1
                     ? PeerId.ANY_PEER
                     : alive.get(ThreadLocalRandom.current().nextInt(alive.size()));
-        } catch (IllegalStateException e) { // it does not lead, and will be told so
+        } catch (IllegalStateException e) { // not the leader; the transfer request will report that
             return PeerId.ANY_PEER;
         }
     }
 
-    /** Whether somebody else may be elected at any time, even if this replica leads on. */
+    /**
+     * Returns whether a transfer was requested in the term. If so, the target can be elected at any
+     * time, even if the transfer has timed out and this replica is still the leader.
+     */
     boolean wereAskedForIn(long term) {
         return lastTerm == term;
     }
 
-    /** Ends those that have come to something, and all if the replica has failed. */
-    @SuppressWarnings("ModifyCollectionInEnhancedForLoop") // copied on write
+    /** Completes the pending transfers once a leader is known or the replica has failed. */
+    @SuppressWarnings("ModifyCollectionInEnhancedForLoop") // the list is copy-on-write
     void see(GroupState next) {
         RaftPeer leader = next.leader();
         if (leader == null && next.role() != GroupState.Role.FAILED) {
             return;
         }
-        for (Transfer transfer : waiting) {
+        for (Transfer transfer : pending) {
             RaftPeer to = transfer.to();
-            waiting.remove(transfer);
+            pending.remove(transfer);
             if (leader != null && (to == null ? !leader.equals(self) : to.equals(leader))) {
                 transfer.done().complete(null);
             } else {
@@ -90,8 +93,8 @@ final class LeaderTransfers {
                         .completeExceptionally(
                                 new RaftOutcomeUnknownException(
                                         to == null
-                                                ? "nobody took over"
-                                                : to + " did not take over"));
+                                                ? "no other peer became the leader"
+                                                : to + " did not become the leader"));
             }
         }
     }

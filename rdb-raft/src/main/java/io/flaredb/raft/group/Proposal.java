@@ -11,7 +11,7 @@ import io.flaredb.shaded.jraft.error.RaftError;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
-/** An entry's way back to who proposed it. */
+/** A pending proposal: the JRaft closure that returns an entry's result to its proposer. */
 final class Proposal<R> implements Closure {
     private final CompletableFuture<R> outcome = new CompletableFuture<>();
     private final RaftGroup<R> group;
@@ -25,8 +25,8 @@ final class Proposal<R> implements Closure {
     }
 
     /**
-     * What the bytes of a committed entry were made of; null: not known. Only of the very array
-     * that was proposed, so that no replica can apply anything but what its log has.
+     * Returns the decoded form of a committed entry, or null if it is unavailable. The arrays are
+     * compared by identity, which guarantees that a replica applies only what is in its log.
      */
     @Nullable Object decoded(byte[] committed) {
         return committed == bytes ? decoded : null;
@@ -36,12 +36,15 @@ final class Proposal<R> implements Closure {
         return outcome;
     }
 
-    /** The entry was applied. */
+    /** Completes the proposal after its entry has been applied. */
     void complete(R result) {
         outcome.complete(result);
     }
 
-    /** Called by the library only if the entry was not applied here. */
+    /**
+     * Fails the proposal. JRaft calls this method only if the entry was not applied on this
+     * replica.
+     */
     @Override
     public void run(Status status) {
         outcome.completeExceptionally(failure(status));
@@ -55,13 +58,13 @@ final class Proposal<R> implements Closure {
         if (error == RaftError.ENODESHUTDOWN) {
             return new ClosedException("the replica is closing");
         }
-        // The library has one code for "not appended, this is no leader" and for "appended, but
-        // leadership was lost since"; only the text tells. Whatever is not surely the first is
-        // taken for the second, so a library that words it otherwise costs answers, not safety.
+        // JRaft reports EPERM both when a follower rejects the entry and when leadership is lost
+        // after the append. Only the message text differs. Any unrecognized text is treated as an
+        // unknown outcome, so this remains safe if JRaft changes its wording.
         if (error == RaftError.EPERM && "Is not leader.".equals(status.getErrorMsg())) {
             return new NotLeaderException(group.state().leader());
         }
         return new RaftOutcomeUnknownException(
-                "the entry's fate is unknown: " + status.getErrorMsg());
+                "the outcome of the proposal is unknown: " + status.getErrorMsg());
     }
 }

@@ -37,50 +37,53 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * This store's replica of a region, and through it the group: proposals, reads, members.
+ * The local replica of a region's Raft group. It provides proposals, linearizable reads,
+ * configuration changes and leadership transfer.
  *
- * <p>Thread-safe; nothing here blocks but {@link #close()}. Futures are completed on the group's
- * apply thread or on one that all groups share: whoever depends on one must not block. They fail
- * with a {@link RaftFailure}.
+ * <p>Thread-safe. Only {@link #close()} blocks. Futures complete on the group's apply thread or on
+ * a thread shared by all groups, so their callbacks must not block. They fail with a {@link
+ * RaftFailure}.
  *
- * @param <R> what an entry comes to, see {@link StateMachine#apply}
+ * @param <R> the result of applying an entry; see {@link StateMachine#apply}
  */
 public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
-    /** How the library says that it has not begun a change of members. */
+    /** JRaft's error message for a configuration change that was rejected before it started. */
     static final String NOT_LEADER = "Not leader";
 
     private static final byte[] NO_CONTEXT = new byte[0];
 
-    /** How long a read index is waited for. */
+    /** The timeout of a ReadIndex request. */
     private static final long READ_TIMEOUT_MILLIS = 2_000;
 
     private final RegionId region;
     private final RaftPeer self;
     private final RaftOptions options;
     private final StateMachine<R> machine;
-    private final LongSupplier savedTerm; // the greatest that this replica has heard of
+    private final LongSupplier savedTerm; // the highest term that this replica has seen
     private final Consumer<Throwable> onFatal;
     private final Runnable onClose;
     private final List<GroupListener> listeners = new CopyOnWriteArrayList<>();
     private final LeaderTransfers transfers;
-    private final JRaftStatusMapper failures = new JRaftStatusMapper(this);
+    private final JRaftStatusMapper statusMapper = new JRaftStatusMapper(this);
 
     private volatile GroupState state = new GroupState(GroupState.Role.FOLLOWER, null, 0);
     private volatile RaftConfiguration members = RaftConfiguration.UNKNOWN;
-    private volatile boolean needed; // nobody comes to lead without this replica's vote
-    private volatile long leadsSinceNanos; // of the last time it came to lead
-    private volatile @Nullable Node node; // null: not started yet, or closed
-    private final CompletableFuture<Void> ended = new CompletableFuture<>(); // when it is closed
-    private @Nullable SnapshotInstallRecovery restore; // guarded by this; what must come first
+    private volatile boolean onlyVoter; // no election can succeed without this replica's vote
+    private volatile long leaderSinceNanos; // when this replica last became the leader
+    private volatile @Nullable Node node; // null before the start and after close
+    // completes when the group is closed
+    private final CompletableFuture<Void> terminated = new CompletableFuture<>();
+    // guarded by this; must finish before the node starts
+    private @Nullable SnapshotInstallRecovery recovery;
     private boolean closed; // guarded by this
 
-    /** How to read. */
+    /** The protocol that makes a read linearizable. */
     public enum Consistency {
-        /** The leader asks a majority whether it still leads. */
+        /** The leader confirms its leadership with a quorum for each read. */
         READ_INDEX,
         /**
-         * The leader trusts that nobody else leads yet because a majority has answered it within
-         * nine tenths of the election timeout: right as long as no clock runs away.
+         * The leader relies on its lease: a quorum has responded within 90% of the election
+         * timeout, so no other leader can exist. This is correct only if clock drift is bounded.
          */
         LEASE
     }
@@ -108,63 +111,66 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         return region;
     }
 
-    /** This replica. */
+    /** Returns the identity of this replica. */
     public RaftPeer self() {
         return self;
     }
 
-    /** What is known at this moment. */
+    /** Returns this replica's current role, leader and term. */
     public GroupState state() {
         return state;
     }
 
     /**
-     * The members as of the last committed change; {@link RaftConfiguration#UNKNOWN} before the
-     * first.
+     * Returns the last committed configuration, or {@link RaftConfiguration#UNKNOWN} if there is
+     * none yet.
      */
     public RaftConfiguration members() {
         return members;
     }
 
     /**
-     * The voters of the last configuration in the leader's log: of a change that is under way those
-     * it leads to, who may vote already. Leader only.
+     * Returns the voters of the latest configuration in the leader's log. During a configuration
+     * change these are the new voters, which may already vote.
      *
-     * @throws NotLeaderException if this replica does not lead
-     * @throws ClosedException if it does not run
+     * @throws NotLeaderException if this replica is not the leader
+     * @throws ClosedException if this replica is not running
      */
     public List<RaftPeer> voters() {
         return asLeader(Node::listPeers);
     }
 
     /**
-     * Those of the {@link #voters} who have answered within nine tenths of an election timeout: to
-     * be missing takes no more than a pause. Leader only.
+     * Returns the {@link #voters} that have responded within 90% of the election timeout. A short
+     * pause is enough to exclude a healthy peer. Leader only.
      *
-     * @return done when it has led for an election timeout; before, the dead would be counted in
+     * @return a future that completes once this replica has been the leader for an election
+     *     timeout; until then, dead peers would count as alive
      */
     public CompletableFuture<List<RaftPeer>> aliveVoters() {
-        long leftNanos =
-                leadsSinceNanos + options.timing().electionTimeout().toNanos() - System.nanoTime();
+        long remainingNanos =
+                leaderSinceNanos + options.timing().electionTimeout().toNanos() - System.nanoTime();
         return CompletableFuture.supplyAsync(
                 () -> asLeader(Node::listAlivePeers),
                 CompletableFuture.delayedExecutor(
-                        leftNanos, TimeUnit.NANOSECONDS, JRaftExecutors::execute));
+                        remainingNanos, TimeUnit.NANOSECONDS, JRaftExecutors::execute));
     }
 
-    private List<RaftPeer> asLeader(Function<Node, List<PeerId>> question) {
+    private List<RaftPeer> asLeader(Function<Node, List<PeerId>> query) {
         Node running = node;
         if (running == null || state.role() == GroupState.Role.FAILED) {
-            throw failures.closed();
+            throw statusMapper.closed();
         }
         try {
-            return question.apply(running).stream().map(PeerIdCodec::peer).toList();
+            return query.apply(running).stream().map(PeerIdCodec::peer).toList();
         } catch (IllegalStateException e) {
             throw new NotLeaderException(state.leader());
         }
     }
 
-    /** From now on; the listener is told the present state first, by the caller's thread. */
+    /**
+     * Registers a listener and immediately calls it with the current state, on the caller's thread.
+     */
     public void listen(GroupListener listener) {
         listeners.add(listener);
         listener.stateChanged(state);
@@ -173,18 +179,18 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     /**
      * Proposes an entry.
      *
-     * @param bytes not copied: must not change
-     * @param decoded what they were made of, which spares the state machine here decoding them;
-     *     must not change either
-     * @return what the state machine made of it, once it is on the disks of a majority and applied
-     *     here. Fails with {@link NotLeaderException}, {@link GroupBusyException} or {@link
-     *     ClosedException} if it surely has no effect, with {@link RaftOutcomeUnknownException} if
-     *     that is not known.
+     * @param bytes the entry's data; it is not copied and must not be modified
+     * @param decoded the decoded form of {@code bytes}, which saves the local state machine from
+     *     decoding them, or null; must not be modified
+     * @return the state machine's result, once the entry is durable on a quorum and applied
+     *     locally. The future fails with {@link NotLeaderException}, {@link GroupBusyException} or
+     *     {@link ClosedException} if the proposal had no effect, and with {@link
+     *     RaftOutcomeUnknownException} if it may have been committed.
      */
     public CompletableFuture<R> propose(byte[] bytes, @Nullable Object decoded) {
         Node running = node;
         if (running == null || state.role() == GroupState.Role.FAILED) {
-            return CompletableFuture.failedFuture(failures.closed());
+            return CompletableFuture.failedFuture(statusMapper.closed());
         }
         if (state.role() != GroupState.Role.LEADER) {
             return CompletableFuture.failedFuture(new NotLeaderException(state.leader()));
@@ -193,47 +199,51 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         try {
             running.apply(new Task(ByteBuffer.wrap(bytes), proposal));
         } catch (IllegalStateException | NullPointerException e) {
-            // Thrown besides telling the proposal; or it has just ended, and has no queue any more.
-            proposal.outcome().completeExceptionally(failures.closed());
+            // During shutdown JRaft throws in addition to failing the closure. After shutdown its
+            // queue is null.
+            proposal.outcome().completeExceptionally(statusMapper.closed());
         }
-        if (node != running) { // it is closing, and the library may not look at this any more
-            ended.thenRun(() -> proposal.run(new Status(RaftError.ESHUTDOWN, "it was closed")));
+        if (node != running) { // The group is closing, so JRaft may never process this task.
+            terminated.thenRun(
+                    () -> proposal.run(new Status(RaftError.ESHUTDOWN, "the replica was closed")));
         }
         return proposal.outcome();
     }
 
-    /** {@link #propose(byte[], Object)} of mere bytes. */
+    /** Proposes an entry without a decoded form; see {@link #propose(byte[], Object)}. */
     public CompletableFuture<R> propose(byte[] bytes) {
         return propose(bytes, null);
     }
 
     /**
-     * Whether what is applied here has every write that was ever answered, so that a read needs to
-     * ask nobody: this replica leads, so has applied what it has answered and what there was before
-     * it led; and it is the only voter, so that nobody else can have come to lead unless it has
-     * stepped down first. It may lead again then, before it has applied that it stepped down.
+     * Returns whether a local read is linearizable without a ReadIndex request.
+     *
+     * <p>This is true if the replica is the leader and the only voter. As the leader, it has
+     * applied every acknowledged write, including those of earlier terms. As the only voter, it
+     * must step down before another leader can be elected. The term is also compared, because the
+     * replica may be re-elected before its state machine has processed the step-down.
      */
     public boolean isCurrent() {
         Node running = node;
-        GroupState seen = state;
-        return needed
+        GroupState currentState = state;
+        return onlyVoter
                 && running != null
-                && seen.role() == GroupState.Role.LEADER
-                && running.isLeader(false) // false from before it votes for another
-                && savedTerm.getAsLong() == seen.term();
+                && currentState.role() == GroupState.Role.LEADER
+                && running.isLeader(false) // becomes false before this node votes for another
+                && savedTerm.getAsLong() == currentState.term();
     }
 
     /**
-     * Waits until this replica has applied everything that was committed when this was called, on
-     * any replica: what is read from the engine afterwards is linearizable. Works on every replica;
-     * followers ask the leader.
+     * Waits until this replica has applied every entry that was committed before the call. A
+     * subsequent read from the storage engine is linearizable. A follower obtains the read index
+     * from the leader.
      *
-     * @return the index that was waited for
+     * @return the read index
      */
     public CompletableFuture<Long> readIndex(Consistency consistency) {
         Node running = node;
         if (running == null || state.role() == GroupState.Role.FAILED) {
-            return CompletableFuture.failedFuture(failures.closed());
+            return CompletableFuture.failedFuture(statusMapper.closed());
         }
         if (state.leader() == null) {
             return CompletableFuture.failedFuture(new NotLeaderException(null));
@@ -246,11 +256,11 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
                         if (status.isOk()) {
                             read.complete(index);
                         } else {
-                            read.completeExceptionally(failures.of(status));
+                            read.completeExceptionally(statusMapper.of(status));
                         }
                     }
                 };
-        ReadOnlyOption how =
+        ReadOnlyOption readOption =
                 switch (consistency) {
                     case READ_INDEX -> ReadOnlyOption.ReadOnlySafe;
                     case LEASE ->
@@ -259,9 +269,9 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
                                     : ReadOnlyOption.ReadOnlyLeaseBased;
                 };
         try {
-            running.readIndex(how, NO_CONTEXT, closure);
+            running.readIndex(readOption, NO_CONTEXT, closure);
         } catch (IllegalStateException e) {
-            read.completeExceptionally(failures.closed());
+            read.completeExceptionally(statusMapper.closed());
         }
         return read;
     }
@@ -281,44 +291,52 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         }
     }
 
-    /** Flushes this replica's records and cuts its log; costs the same whatever their size. */
+    /**
+     * Flushes the applied data, saves snapshot metadata and compacts the log. No data is copied, so
+     * the cost does not depend on the size of the region.
+     */
     @Override
     public CompletableFuture<Void> snapshot() {
-        return withNode(failures::of, (running, done) -> running.snapshot(done));
+        return withNode(statusMapper::of, (running, done) -> running.snapshot(done));
     }
 
-    /** Adds a voter, once it has caught up. Leader only. */
+    /** Adds a voter after it has caught up with the leader. Leader only. */
     public CompletableFuture<Void> addPeer(RaftPeer peer) {
-        return change(next -> {
+        return changeConfiguration(next -> {
             next.addPeer(PeerIdCodec.of(peer));
             return next;
         });
     }
 
     /**
-     * Removes a voter, itself too; then it steps down. It goes into force before it is agreed upon:
-     * if those who remain have no majority, the group never has a leader again. Leader only.
+     * Removes a voter. A leader that removes itself steps down. Leader only.
+     *
+     * <p>The new configuration takes effect before it is committed. If the remaining voters cannot
+     * form a quorum, the group cannot elect a leader.
      */
     public CompletableFuture<Void> removePeer(RaftPeer peer) {
-        return change(next -> {
+        return changeConfiguration(next -> {
             next.removePeer(PeerIdCodec.of(peer));
             return next;
         });
     }
 
     /**
-     * Hands leadership to a member. Meanwhile proposals are refused as busy.
+     * Transfers leadership to the given peer. During the transfer, proposals are rejected with
+     * {@link GroupBusyException}.
      *
-     * @return done when the other leads; fails with {@link RaftOutcomeUnknownException} if it did
-     *     not take over within an election timeout, then this one goes on; with {@link
-     *     GroupBusyException} if it was not asked to, say while members are being changed
+     * @return a future that completes when the target is the leader. It fails with {@link
+     *     RaftOutcomeUnknownException} if the target is not elected within an election timeout, in
+     *     which case this replica remains the leader. It fails with {@link GroupBusyException} if
+     *     the transfer did not start, for example during a configuration change.
      */
     public CompletableFuture<Void> transferLeadership(RaftPeer to) {
         return transfer(to);
     }
 
     /**
-     * Hands leadership to another member, see {@link LeaderTransfers#successor}; else as the above.
+     * Transfers leadership to a live follower. Otherwise behaves like {@link
+     * #transferLeadership(RaftPeer)}.
      */
     public CompletableFuture<Void> handOverLeadership() {
         return transfer(null);
@@ -327,37 +345,38 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     private CompletableFuture<Void> transfer(@Nullable RaftPeer to) {
         Node running = node;
         if (running == null) {
-            return CompletableFuture.failedFuture(failures.closed());
+            return CompletableFuture.failedFuture(statusMapper.closed());
         }
         if (self.equals(to) && state.role() == GroupState.Role.LEADER) {
             return CompletableFuture.completedFuture(null);
         }
-        PeerId name = to == null ? transfers.successor(running) : PeerIdCodec.of(to);
+        PeerId target = to == null ? transfers.successor(running) : PeerIdCodec.of(to);
         return transfers.begin(
                 to,
                 state.term(),
                 () -> {
-                    Status status = running.transferLeadershipTo(name);
-                    return status.isOk() ? null : failures.of(status);
+                    Status status = running.transferLeadershipTo(target);
+                    return status.isOk() ? null : statusMapper.of(status);
                 });
     }
 
     /**
-     * Leaves the group for now: hands leadership over if it can, finishes what is committed, stops.
-     * Proposals without an answer fail. Waits until all that is done; closing again does nothing.
+     * Stops this replica and waits for the shutdown to finish. The replica transfers leadership if
+     * possible, applies the committed entries and fails pending proposals. It remains a member of
+     * the group. This method is idempotent.
      */
     @Override
     public void close() {
-        SnapshotInstallRecovery before;
+        SnapshotInstallRecovery pendingRecovery;
         synchronized (this) {
             if (closed) {
                 return;
             }
             closed = true;
-            before = restore;
+            pendingRecovery = recovery;
         }
-        if (before != null) {
-            before.close();
+        if (pendingRecovery != null) {
+            pendingRecovery.close();
         }
         boolean interrupted = false;
         Node running = node;
@@ -370,31 +389,32 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
                 running.join();
                 break;
             } catch (InterruptedException e) {
-                interrupted = true; // the engine must not be closed under a running group
+                // Keep waiting: the storage engine must not be closed while the node is running.
+                interrupted = true;
             }
         }
         become(new GroupState(GroupState.Role.FAILED, null, state.term()));
-        ended.complete(null);
+        terminated.complete(null);
         onClose.run();
         if (interrupted) {
             Thread.currentThread().interrupt();
         }
     }
 
-    /** Before this the group refuses everything. */
+    /** Attaches the JRaft node. The group rejects all operations until this call. */
     void started(Node running) {
         node = running;
     }
 
-    /** Takes {@link #started} back: the library refused. */
+    /** Reverts {@link #started} after JRaft failed to initialize the node. */
     void notStarted() {
         node = null;
     }
 
-    /** The replica starts when this is done. */
-    synchronized void startAfter(SnapshotInstallRecovery first) {
-        restore = first;
-        first.start();
+    /** Starts the recovery, which starts the replica when it succeeds. */
+    synchronized void startAfter(SnapshotInstallRecovery installRecovery) {
+        recovery = installRecovery;
+        installRecovery.start();
     }
 
     @Override
@@ -402,9 +422,11 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         return machine;
     }
 
-    /** As of the last time it came to lead, or the members changed. */
+    /**
+     * Returns whether this replica was the only voter at its last election or configuration change.
+     */
     boolean isOnlyVoter() {
-        return needed;
+        return onlyVoter;
     }
 
     void become(GroupState next) {
@@ -416,25 +438,27 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         listeners.forEach(listener -> listener.stateChanged(next));
     }
 
-    /** This replica leads, and the configuration it leads under is committed. */
+    /** Called when this replica has become the leader and its configuration is committed. */
     void leads(long term) {
         Node running = node;
         try {
-            needed = running != null && running.listPeers().equals(List.of(PeerIdCodec.of(self)));
-        } catch (IllegalStateException e) { // it does not lead any more
-            needed = false;
+            onlyVoter =
+                    running != null && running.listPeers().equals(List.of(PeerIdCodec.of(self)));
+        } catch (IllegalStateException e) { // no longer the leader
+            onlyVoter = false;
         }
-        leadsSinceNanos = System.nanoTime();
+        leaderSinceNanos = System.nanoTime();
         become(new GroupState(GroupState.Role.LEADER, self, term));
     }
 
     /**
-     * @param next with a change of several steps, from the first of them on: a majority of those
-     *     before has agreed to ask a majority of these in all that follows
+     * Called when a configuration is committed. Under joint consensus, {@code next} is the new
+     * configuration and is reported as soon as the joint entry commits. From then on, every
+     * decision requires a quorum of the new voters.
      */
     void membersChanged(RaftConfiguration next) {
         members = next;
-        needed = next.voters().equals(List.of(self));
+        onlyVoter = next.voters().equals(List.of(self));
         listeners.forEach(listener -> listener.membersChanged(next));
     }
 
@@ -443,9 +467,9 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         onFatal.accept(cause);
     }
 
-    private CompletableFuture<Void> change(UnaryOperator<Configuration> to) {
+    private CompletableFuture<Void> changeConfiguration(UnaryOperator<Configuration> to) {
         return withNode(
-                failures::ofChange,
+                statusMapper::ofChange,
                 (running, done) -> {
                     if (!running.isLeader()) {
                         done.run(new Status(RaftError.EPERM, NOT_LEADER));
@@ -458,29 +482,30 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
                 });
     }
 
-    private interface Asking {
-        void ask(Node running, Closure done);
+    private interface NodeOperation {
+        void start(Node running, Closure done);
     }
 
-    private CompletableFuture<Void> withNode(Function<Status, RaftFailure> failure, Asking asking) {
+    private CompletableFuture<Void> withNode(
+            Function<Status, RaftFailure> failure, NodeOperation operation) {
         Node running = node;
         if (running == null || state.role() == GroupState.Role.FAILED) {
-            return CompletableFuture.failedFuture(failures.closed());
+            return CompletableFuture.failedFuture(statusMapper.closed());
         }
-        CompletableFuture<Void> answer = new CompletableFuture<>();
+        CompletableFuture<Void> result = new CompletableFuture<>();
         Closure done =
                 status -> {
                     if (status.isOk()) {
-                        answer.complete(null);
+                        result.complete(null);
                     } else {
-                        answer.completeExceptionally(failure.apply(status));
+                        result.completeExceptionally(failure.apply(status));
                     }
                 };
         try {
-            asking.ask(running, done);
+            operation.start(running, done);
         } catch (IllegalArgumentException | IllegalStateException e) {
-            answer.completeExceptionally(new GroupBusyException(String.valueOf(e.getMessage())));
+            result.completeExceptionally(new GroupBusyException(String.valueOf(e.getMessage())));
         }
-        return answer;
+        return result;
     }
 }

@@ -37,40 +37,46 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs the groups of one store: their logs in its engine, their connections, their threads.
+ * Runs the Raft groups of one store and owns the connections and services that they share.
  *
- * <p>Thread-safe. What must end the process is told to {@code onFatal}: a disk that fails, a state
- * machine that throws, records that are found damaged when they are sent, a rejected task. After
- * the first two the groups concerned have stopped. After damage they have not. Nor after a rejected
- * task, and {@link #close()} may wait forever for it: the process must be halted, not closed down.
+ * <p>Thread-safe. Failures that must terminate the process are reported to {@code onFatal}:
+ *
+ * <ul>
+ *   <li>A disk failure or an exception from a state machine. The affected groups have stopped.
+ *   <li>Data corruption detected while sending a snapshot. The groups keep running.
+ *   <li>A task rejected by a thread pool. The groups keep running and {@link #close()} may never
+ *       return, so the process must halt without a graceful shutdown.
+ * </ul>
  */
 public final class RaftHost implements AutoCloseable {
     /**
-     * Most proposals of one group that wait to be logged; the next is refused with {@link
-     * GroupBusyException}. The library wants a power of two.
+     * The capacity of a group's proposal queue. Further proposals are rejected with {@link
+     * GroupBusyException}. JRaft requires a power of two.
      */
     private static final int MAX_PROPOSALS = 1_024;
 
     /**
-     * To each follower of each group. They have half a MiB each, or one entry of up to 16: with the
-     * library's own 256 a slow follower alone could fill the heap.
+     * The maximum number of AppendEntries requests in flight per follower and group. A request
+     * holds 512 KiB, or one entry of up to 16 MiB. With JRaft's default of 256, one slow follower
+     * could fill the heap.
      */
-    private static final int MESSAGES_IN_FLIGHT = 4;
+    private static final int MAX_IN_FLIGHT_MESSAGES = 4;
 
     /**
-     * How many entries a new replica may be behind at most when it begins to vote: all writes may
-     * have to wait until it has them. One that is 100 ms away is some hundreds behind at all times.
+     * The maximum lag, in entries, at which a new replica becomes a voter. Writes may stall until
+     * it has received these entries. Under load, a replica with 100 ms of latency always lags by
+     * several hundred entries.
      */
     private static final int CATCH_UP_MARGIN = 500;
 
     private final StorageEngine engine;
     private final RaftOptions options;
     private final Consumer<Throwable> onFatal;
-    private final ConnectionPool links;
-    private final LeaseVoteGuard elections;
+    private final ConnectionPool connections;
+    private final LeaseVoteGuard voteGuard;
     private final RaftService service;
-    private final SnapshotSender sending;
-    private final LogCompactionScheduler jointCuts = new LogCompactionScheduler();
+    private final SnapshotSender snapshotSender;
+    private final LogCompactionScheduler compactionScheduler = new LogCompactionScheduler();
     private final Map<RegionId, RaftGroup<?>> groups = new ConcurrentHashMap<>();
 
     private RaftHost(
@@ -81,17 +87,18 @@ public final class RaftHost implements AutoCloseable {
         this.engine = engine;
         this.options = options;
         this.onFatal = onFatal;
-        this.links = new ConnectionPool(addresses, JRaftExecutors::execute);
-        this.sending = new SnapshotSender(options, engine.replicas(), this::find, onFatal);
-        this.elections = new LeaseVoteGuard(options.timing().electionTimeout());
-        this.service = new RaftService(sending, elections);
+        this.connections = new ConnectionPool(addresses, JRaftExecutors::execute);
+        this.snapshotSender = new SnapshotSender(options, engine.replicas(), this::find, onFatal);
+        this.voteGuard = new LeaseVoteGuard(options.timing().electionTimeout());
+        this.service = new RaftService(snapshotSender, voteGuard);
     }
 
     /**
-     * Makes a host without groups.
+     * Creates a host with no groups.
      *
-     * @param engine outlives the host
-     * @param onFatal called from any thread, perhaps several times; must not block
+     * @param engine the storage engine, which must stay open until the host is closed
+     * @param onFatal the fatal error handler; it may be called repeatedly from any thread and must
+     *     not block
      */
     public static RaftHost open(
             StorageEngine engine,
@@ -102,7 +109,10 @@ public final class RaftHost implements AutoCloseable {
         return new RaftHost(engine, options, addresses, onFatal);
     }
 
-    /** What other stores call: to be served where {@link StoreAddresses} says. */
+    /**
+     * Returns the gRPC service for Raft traffic. It must be served at the address that {@link
+     * StoreAddresses} returns for this store.
+     */
     public BindableService service() {
         return service;
     }
@@ -110,23 +120,24 @@ public final class RaftHost implements AutoCloseable {
     /**
      * Starts this store's replica of a region.
      *
-     * <p>A replica whose installation was cut short by a crash first fetches its records again, in
-     * the background; until then it refuses everything with {@link ClosedException}.
+     * <p>If a crash interrupted a snapshot install, the replica first fetches a new snapshot in the
+     * background. Until then it rejects all operations with {@link ClosedException}.
      *
-     * @param peerId of the replica
-     * @param initial the members of a group that is new; {@link RaftConfiguration#UNKNOWN} for a
-     *     replica that is added to one. Ignored if the replica has a log already
-     * @throws IllegalStateException if the region runs here already, or the library refuses
-     * @throws DataDirectoryInUseException if this very replica runs in this process, of a copied
-     *     folder: the library knows replicas by their names
+     * @param peerId the peer ID of the replica
+     * @param initial the configuration of a new group, or {@link RaftConfiguration#UNKNOWN} for a
+     *     replica that joins an existing group; ignored if the replica already has a log
+     * @throws IllegalStateException if the region is already running on this store, or if JRaft
+     *     fails to start the node
+     * @throws DataDirectoryInUseException if the same replica is already running in this process
+     *     from a copy of the data directory; JRaft registers nodes by group and peer ID
      */
     public <R> RaftGroup<R> start(
             RegionId region, long peerId, RaftConfiguration initial, StateMachine<R> machine) {
-        String name = PeerIdCodec.group(options.clusterId(), region);
-        JRaftExecutors.serve(name);
+        String groupId = PeerIdCodec.group(options.clusterId(), region);
+        JRaftExecutors.serve(groupId);
         RaftPeer self = new RaftPeer(options.storeId(), peerId);
-        SnapshotFetcher fetch =
-                new SnapshotFetcher(region, self, options, engine.replicas(), links);
+        SnapshotFetcher fetcher =
+                new SnapshotFetcher(region, self, options, engine.replicas(), connections);
         RaftLog log = engine.replicas().log(region);
         RaftGroup<R> group =
                 new RaftGroup<>(
@@ -137,53 +148,59 @@ public final class RaftHost implements AutoCloseable {
                         () -> log.hardState().term(),
                         onFatal,
                         () -> {
-                            fetch.close();
-                            jointCuts.remove(region);
+                            fetcher.close();
+                            compactionScheduler.remove(region);
                             groups.remove(region);
                         });
         if (groups.putIfAbsent(region, group) != null) {
-            throw new IllegalStateException("region " + region + " runs here already");
+            throw new IllegalStateException(
+                    "region " + region + " is already running on this store");
         }
         SnapshotManager snapshots =
-                new SnapshotManager(region, engine.replicas(), options, fetch, jointCuts, onFatal);
+                new SnapshotManager(
+                        region, engine.replicas(), options, fetcher, compactionScheduler, onFatal);
         snapshots.whenDue(
                 () -> group.snapshot().whenComplete((done, failure) -> snapshots.saved()));
-        jointCuts.add(region, group::isOnlyVoter, snapshots);
+        compactionScheduler.add(region, group::isOnlyVoter, snapshots);
         if (engine.replicas().isInstalling(region)) {
             group.startAfter(
                     new SnapshotInstallRecovery(
                             region,
                             engine.replicas(),
-                            fetch,
+                            fetcher,
                             machine,
-                            () -> run(name, group, snapshots, initial),
+                            () -> startNode(groupId, group, snapshots, initial),
                             group::fail));
         } else {
-            run(name, group, snapshots, initial);
+            startNode(groupId, group, snapshots, initial);
         }
         return group;
     }
 
-    private void run(
-            String name, RaftGroup<?> group, SnapshotManager snapshots, RaftConfiguration initial) {
+    private void startNode(
+            String groupId,
+            RaftGroup<?> group,
+            SnapshotManager snapshots,
+            RaftConfiguration initial) {
         PeerId self = PeerIdCodec.of(group.self());
-        if (NodeManager.getInstance().get(name, self) != null) {
+        if (NodeManager.getInstance().get(groupId, self) != null) {
             groups.remove(group.region(), group);
             throw new DataDirectoryInUseException(
-                    "replica %s of region %s runs in this process already: a copy of its data folder is open"
+                    ("replica %s of region %s is already running in this process: a"
+                                    + " copy of its data directory is open")
                             .formatted(group.self(), group.region()),
                     null);
         }
         NodeManager.getInstance().addAddress(self.getEndpoint());
-        Node node = RaftServiceFactory.createRaftNode(name, self);
-        group.started(node); // callbacks may come before it says that it is ready
+        Node node = RaftServiceFactory.createRaftNode(groupId, self);
+        group.started(node); // callbacks may run before init() returns
         boolean ready = false;
         try {
-            ready = node.init(libraryOptions(group, snapshots, initial));
+            ready = node.init(createNodeOptions(group, snapshots, initial));
         } finally {
             if (!ready) {
-                // Whoever closes the group must not wait for it: the library waits for ever for the
-                // end of what it has not begun.
+                // Detach the node so that close() does not join it: JRaft would wait forever for
+                // components that it never started.
                 group.notStarted();
                 groups.remove(group.region(), group);
                 node.shutdown();
@@ -194,53 +211,58 @@ public final class RaftHost implements AutoCloseable {
         }
     }
 
-    private <R> TransportOptions libraryOptions(
+    private <R> TransportOptions createNodeOptions(
             RaftGroup<R> group, SnapshotManager snapshots, RaftConfiguration initial) {
         RaftTiming timing = options.timing();
         RaftLog log = engine.replicas().log(group.region());
-        TransportOptions library =
+        TransportOptions nodeOptions =
                 new TransportOptions(
-                        links, elections, snapshots.installing(), () -> catchUpMargin(log));
-        library.setFsm(new StateMachineAdapter<>(group, engine, group.machine(), snapshots));
-        library.setServiceFactory(new JRaftStorageFactory(log, snapshots, onFatal));
-        library.setInitialConf(PeerIdCodec.of(initial));
-        // The library wants names of places; ours are made without.
-        library.setLogUri("engine");
-        library.setRaftMetaUri("engine");
-        library.setSnapshotUri("engine");
-        library.setSnapshotIntervalSecs(0); // by amount, see RegionSnapshots
-        library.setElectionTimeoutMs((int) timing.electionTimeout().toMillis());
-        library.setSharedElectionTimer(true);
-        library.setSharedVoteTimer(true);
-        library.setSharedStepDownTimer(true);
-        library.setSharedSnapshotTimer(true);
-        library.setSharedTimerPool(true);
-        library.setTimerPoolSize(2);
-        library.setRpcProcessorThreadPoolSize(3);
-        library.setAppendEntriesExecutors(JRaftExecutors.replies());
-        library.setDisableCli(true);
+                        connections, voteGuard, snapshots.installing(), () -> catchUpMargin(log));
+        nodeOptions.setFsm(new StateMachineAdapter<>(group, engine, group.machine(), snapshots));
+        nodeOptions.setServiceFactory(new JRaftStorageFactory(log, snapshots, onFatal));
+        nodeOptions.setInitialConf(PeerIdCodec.of(initial));
+        // JRaft requires storage URIs, but JRaftStorageFactory ignores them.
+        nodeOptions.setLogUri("engine");
+        nodeOptions.setRaftMetaUri("engine");
+        nodeOptions.setSnapshotUri("engine");
+        nodeOptions.setSnapshotIntervalSecs(0); // SnapshotManager triggers snapshots by log size
+        nodeOptions.setElectionTimeoutMs((int) timing.electionTimeout().toMillis());
+        nodeOptions.setSharedElectionTimer(true);
+        nodeOptions.setSharedVoteTimer(true);
+        nodeOptions.setSharedStepDownTimer(true);
+        nodeOptions.setSharedSnapshotTimer(true);
+        nodeOptions.setSharedTimerPool(true);
+        nodeOptions.setTimerPoolSize(2);
+        nodeOptions.setRpcProcessorThreadPoolSize(3);
+        nodeOptions.setAppendEntriesExecutors(JRaftExecutors.replies());
+        nodeOptions.setDisableCli(true);
         io.flaredb.shaded.jraft.option.RaftOptions raft =
                 new io.flaredb.shaded.jraft.option.RaftOptions();
         raft.setSync(true);
-        raft.setSyncMeta(true); // not the default: votes would not be durable
+        raft.setSyncMeta(true); // by default, votes are not durable
         raft.setOpenStatistics(false);
         raft.setReadOnlyOptions(ReadOnlyOption.ReadOnlySafe);
         raft.setDisruptorBufferSize(MAX_PROPOSALS);
         raft.setMaxElectionDelayMs((int) timing.electionSpread().toMillis());
-        raft.setMaxReplicatorInflightMsgs(MESSAGES_IN_FLIGHT);
-        library.setRaftOptions(raft);
-        return library;
+        raft.setMaxReplicatorInflightMsgs(MAX_IN_FLIGHT_MESSAGES);
+        nodeOptions.setRaftOptions(raft);
+        return nodeOptions;
     }
 
     /**
-     * Less than {@link #CATCH_UP_MARGIN} if the members have changed since: a replica refuses its
-     * vote to whoever is no member as far as its log goes, so one that votes without knowing the
-     * others could keep them from ever having a leader.
+     * Returns how many entries a new replica may lag when it becomes a voter.
+     *
+     * <p>The margin is at most {@link #CATCH_UP_MARGIN} and never reaches back past the latest
+     * configuration entry. A replica does not vote for a candidate that is missing from its own
+     * configuration, so a voter with a stale configuration could prevent elections permanently.
      */
     static int catchUpMargin(RaftLog log) {
-        List<Long> changes = log.configurations();
-        long known = changes.isEmpty() ? log.firstIndex() - 1 : changes.getLast();
-        return (int) Math.min(CATCH_UP_MARGIN, log.lastIndex() - known);
+        List<Long> configurationIndexes = log.configurations();
+        long lastConfigurationIndex =
+                configurationIndexes.isEmpty()
+                        ? log.firstIndex() - 1
+                        : configurationIndexes.getLast();
+        return (int) Math.min(CATCH_UP_MARGIN, log.lastIndex() - lastConfigurationIndex);
     }
 
     private @Nullable RaftGroup<?> find(RegionId region, RaftPeer self) {
@@ -248,13 +270,16 @@ public final class RaftHost implements AutoCloseable {
         return group != null && group.self().equals(self) ? group : null;
     }
 
-    /** Closes all groups, handing leadership over, then the connections; not the engine. */
+    /**
+     * Closes all groups, transferring leadership where possible, and then the connections. The
+     * storage engine stays open.
+     */
     @Override
     public void close() {
         new ArrayList<>(groups.values()).forEach(RaftGroup::close);
-        sending.close();
+        snapshotSender.close();
         service.close();
-        links.close();
+        connections.close();
         JRaftExecutors.leave(onFatal);
     }
 }

@@ -29,16 +29,16 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Carries what the library says about a group to its state machine and its owner. Runs on the
- * group's apply thread.
+ * Adapts JRaft's state machine callbacks to a {@link io.flaredb.raft.StateMachine} and its {@link
+ * RaftGroup}. Runs on the group's apply thread.
  */
 final class StateMachineAdapter<R> implements StateMachine {
     private static final Logger LOG = LoggerFactory.getLogger(StateMachineAdapter.class);
 
-    /** A run of committed entries is applied in pieces of about this, to bound the memory. */
-    private static final int MAX_RUN_ENTRIES = 1_024;
+    /** Committed entries are applied in batches of limited size to bound memory use. */
+    private static final int MAX_BATCH_ENTRIES = 1_024;
 
-    private static final long MAX_RUN_BYTES = 8L << 20;
+    private static final long MAX_BATCH_BYTES = 8L << 20;
 
     private final RaftGroup<R> group;
     private final RegionId region;
@@ -46,10 +46,10 @@ final class StateMachineAdapter<R> implements StateMachine {
     private final io.flaredb.raft.StateMachine<R> machine;
     private final SnapshotManager snapshots;
 
-    // Apply thread only.
-    private final List<Entry> run = new ArrayList<>();
+    // Accessed only by the apply thread.
+    private final List<Entry> batch = new ArrayList<>();
     private final List<@Nullable Proposal<R>> proposals = new ArrayList<>();
-    private long runBytes;
+    private long batchBytes;
 
     StateMachineAdapter(
             RaftGroup<R> group,
@@ -69,11 +69,11 @@ final class StateMachineAdapter<R> implements StateMachine {
         int skipped = 0;
         long skippedBytes = 0;
         while (entries.hasNext()) {
-            // Else a snapshot was ahead of the entry, or it was flushed before a restart.
+            // Skip entries that are covered by a snapshot or were flushed before a restart.
             if (Long.compareUnsigned(entries.getIndex(), applied) > 0 || entries.done() != null) {
                 add(entries);
-                if (run.size() >= MAX_RUN_ENTRIES || runBytes >= MAX_RUN_BYTES) {
-                    applyRun(entries);
+                if (batch.size() >= MAX_BATCH_ENTRIES || batchBytes >= MAX_BATCH_BYTES) {
+                    applyBatch(entries);
                 }
             } else {
                 skipped++;
@@ -81,23 +81,27 @@ final class StateMachineAdapter<R> implements StateMachine {
             }
             entries.next();
         }
-        if (!run.isEmpty()) {
-            applyRun(entries);
+        if (!batch.isEmpty()) {
+            applyBatch(entries);
         }
-        snapshots.applied(skipped, skippedBytes); // they are in the log still, to be cut some day
+        // Skipped entries are still in the log, so they count toward compaction.
+        snapshots.applied(skipped, skippedBytes);
     }
 
-    @SuppressWarnings("unchecked") // the group's only closures are its proposals
+    @SuppressWarnings("unchecked") // proposals are the only closures attached to entries
     private void add(Iterator entries) {
         byte[] bytes = bytes(entries.getData());
         @Nullable Proposal<R> proposal = (Proposal<R>) entries.done();
         Object decoded = proposal == null ? null : proposal.decoded(bytes);
-        run.add(new Entry(entries.getIndex(), entries.getTerm(), bytes, decoded));
+        batch.add(new Entry(entries.getIndex(), entries.getTerm(), bytes, decoded));
         proposals.add(proposal);
-        runBytes += bytes.length;
+        batchBytes += bytes.length;
     }
 
-    /** The bytes themselves where they are nothing but these: nobody changes them any more. */
+    /**
+     * Returns the backing array if the buffer covers all of it, and a copy otherwise. Committed
+     * entries are never modified, so sharing is safe.
+     */
     private static byte[] bytes(ByteBuffer data) {
         if (data.hasArray()
                 && data.arrayOffset() == 0
@@ -111,22 +115,29 @@ final class StateMachineAdapter<R> implements StateMachine {
     }
 
     /**
-     * @param entries is at the last entry of the run, or behind it
+     * Applies the collected batch and completes its proposals.
+     *
+     * @param entries the iterator, positioned at or after the last entry of the batch
      */
-    private void applyRun(Iterator entries) {
+    private void applyBatch(Iterator entries) {
         try {
-            long first = run.getFirst().index();
-            if (Long.compareUnsigned(first, engine.appliedIndex(region)) <= 0) { // and proposed now
+            long first = batch.getFirst().index();
+            // A new proposal received an index that has already been applied.
+            if (Long.compareUnsigned(first, engine.appliedIndex(region)) <= 0) {
                 throw new DataCorruptionException(
-                        "the log of region %s is damaged: it has lost its end, from entry %s on"
+                        ("the Raft log of region %s is corrupt: applied entries from index"
+                                        + " %s onward are missing")
                                 .formatted(region, Long.toUnsignedString(first)),
                         null);
             }
-            List<R> results = machine.apply(List.copyOf(run));
+            List<R> results = machine.apply(List.copyOf(batch));
             FailPoint.ANSWERING.reached();
-            if (results.size() != run.size()) {
+            if (results.size() != batch.size()) {
                 throw new IllegalStateException(
-                        run.size() + " entries came to " + results.size() + " results");
+                        batch.size()
+                                + " entries were applied, but the state machine returned "
+                                + results.size()
+                                + " results");
             }
             for (int i = 0; i < results.size(); i++) {
                 @Nullable Proposal<R> proposal = proposals.get(i);
@@ -134,7 +145,7 @@ final class StateMachineAdapter<R> implements StateMachine {
                     proposal.complete(results.get(i));
                 }
             }
-            snapshots.applied(run.size(), runBytes);
+            snapshots.applied(batch.size(), batchBytes);
         } catch (RuntimeException | Error e) {
             for (@Nullable Proposal<R> proposal : proposals) {
                 if (proposal != null) {
@@ -144,14 +155,15 @@ final class StateMachineAdapter<R> implements StateMachine {
                 }
             }
             group.fail(e);
-            // Else these would count as applied, and reads that wait for them would go on.
+            // Without the rollback, JRaft would count these entries as applied and release the
+            // reads that wait for them.
             entries.setErrorAndRollback(
-                    run.size(), new Status(RaftError.ESTATEMACHINE, "%s", String.valueOf(e)));
-            throw e; // the library stops the replica
+                    batch.size(), new Status(RaftError.ESTATEMACHINE, "%s", String.valueOf(e)));
+            throw e; // JRaft stops the replica
         } finally {
-            run.clear();
+            batch.clear();
             proposals.clear();
-            runBytes = 0;
+            batchBytes = 0;
         }
     }
 
@@ -164,11 +176,12 @@ final class StateMachineAdapter<R> implements StateMachine {
     public boolean onSnapshotLoad(SnapshotReader reader) {
         try {
             snapshots.load(reader, machine);
-            SnapshotMeta noted = reader.load();
-            if (noted != null && noted.getOldPeersCount() > 0) {
-                // A change was agreed upon and under way. The library tells its members with the
-                // first of its two entries, which does not come here any more.
-                group.membersChanged(PeerIdCodec.members(noted));
+            SnapshotMeta meta = reader.load();
+            if (meta != null && meta.getOldPeersCount() > 0) {
+                // The snapshot was taken during joint consensus. JRaft reports the new
+                // configuration when it applies the joint entry, but the snapshot has replaced that
+                // entry.
+                group.membersChanged(PeerIdCodec.members(meta));
             }
             return true;
         } catch (RuntimeException | Error e) {
@@ -209,7 +222,7 @@ final class StateMachineAdapter<R> implements StateMachine {
 
     @Override
     public void onError(RaftException e) {
-        // Its own message is no more than the type.
+        // The exception's own message contains only the error type.
         group.fail(
                 new IllegalStateException(
                         "replica %s of region %s: %s: %s"

@@ -26,37 +26,44 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The threads that all groups of the process share.
+ * The thread pools shared by all Raft groups in the process.
  *
- * <p>The library's own pools have no queue: under load they reject, and a task that is rejected
- * after its entries are in memory leaves a hole in the group's log for good. So groups get this
- * pool, whose queue has no bound (what is put there is bounded by the proposals and messages in
- * flight), and the pools that cannot be replaced may grow. Should a task be rejected all the same,
- * every store of the process is told and must stop.
+ * <p>JRaft's default pools have no queue and reject tasks under load. Rejecting a task whose
+ * entries are already in memory leaves a permanent gap in the group's log. Groups therefore use a
+ * pool with an unbounded queue, whose length is limited by the proposals and messages in flight.
+ * The JRaft pools that cannot be replaced are allowed to grow. If a task is still rejected, every
+ * store in the process is notified and must stop.
  *
- * <p>The library keeps one map from group to pool for the process and never forgets an entry, which
- * is why this is static.
+ * <p>The state is static because JRaft keeps a process-wide map from group to pool and never
+ * removes an entry.
  */
 public final class JRaftExecutors {
     private static final Logger LOG = LoggerFactory.getLogger(JRaftExecutors.class);
     private static final int SHARED_THREADS = 8;
 
-    /** Their inner classes have other nests: the library is compiled for Java 8. */
-    private static final String SNAPSHOTS = SnapshotExecutorImpl.class.getName();
+    /**
+     * Matched by name prefix: JRaft is compiled for Java 8, so its inner classes have no common
+     * nest host.
+     */
+    private static final String SNAPSHOT_EXECUTOR_CLASS = SnapshotExecutorImpl.class.getName();
 
-    private static final Set<String> REGISTERED = ConcurrentHashMap.newKeySet();
-    private static final List<Consumer<Throwable>> STORES = new CopyOnWriteArrayList<>();
+    private static final Set<String> REGISTERED_GROUPS = ConcurrentHashMap.newKeySet();
+    private static final List<Consumer<Throwable>> FATAL_ERROR_HANDLERS =
+            new CopyOnWriteArrayList<>();
     private static final ThreadPoolExecutor SHARED = new Pool("raft-shared", SHARED_THREADS);
     private static final ThreadPoolExecutor FLUSHES = new Pool("raft-flush", 1);
-    private static final FixedThreadsExecutorGroup REPLIES =
+    private static final FixedThreadsExecutorGroup RESPONSE_EXECUTORS =
             new DefaultFixedThreadsExecutorGroup(
-                    new SingleThreadExecutor[0], new OneForEachFollower());
+                    new SingleThreadExecutor[0], new PerFollowerChooser());
 
-    /** Of a group: one that is held up holds up no others. */
-    private static final class OneForEachFollower implements ExecutorChooser {
+    /**
+     * Gives each replicator its own executor, so that a blocked replicator does not delay the
+     * others.
+     */
+    private static final class PerFollowerChooser implements ExecutorChooser {
         @Override
         public SingleThreadExecutor next() {
-            return new Replies(new LimitedExecutor(1));
+            return new ResponseExecutor(new LimitedExecutor(1));
         }
 
         @Override
@@ -65,16 +72,16 @@ public final class JRaftExecutors {
         }
     }
 
-    /** In the order in which they come. */
-    private record Replies(LimitedExecutor lane) implements SingleThreadExecutor {
+    /** Processes one follower's responses in arrival order. */
+    private record ResponseExecutor(LimitedExecutor delegate) implements SingleThreadExecutor {
         @Override
         public void execute(Runnable task) {
-            lane.execute(task);
+            delegate.execute(task);
         }
 
         @Override
         public boolean shutdownGracefully() {
-            return true; // it belongs to all groups
+            return true; // the underlying threads are shared by all groups
         }
 
         @Override
@@ -85,62 +92,63 @@ public final class JRaftExecutors {
 
     private JRaftExecutors() {}
 
-    /** Must be called before a group of this name is started. */
+    /** Assigns the shared pool to a group. Must be called before the group starts. */
     public static void serve(String group) {
         serve(group, SHARED);
     }
 
-    /** The same with a pool of its own, which the group keeps: the first one counts. */
+    /** Assigns a pool to a group. Only the first assignment has an effect. */
     static void serve(String group, ThreadPoolExecutor pool) {
-        if (REGISTERED.add(group)) {
+        if (REGISTERED_GROUPS.add(group)) {
             ThreadPoolsFactory.registerThreadPool(group, pool);
         }
     }
 
-    /** Work of ours that waits for a disk or a lock of the library. */
+    /** Runs a task that may block on disk I/O or on a JRaft lock. */
     public static void execute(Runnable task) {
         SHARED.execute(task);
     }
 
     /**
-     * Flushes records, which regions do one after the other in any case: many that wait for their
-     * turn must not keep others from replicating.
+     * Runs a flush on the dedicated flush thread. Flushes are serialized anyway, and waiting
+     * flushes must not occupy the threads that replication needs.
      */
     public static void flush(Runnable task) {
         FLUSHES.execute(task);
     }
 
-    /** Takes followers' answers, those of one in order. */
+    /** Returns the executors for AppendEntries responses, which preserve the order per follower. */
     public static FixedThreadsExecutorGroup replies() {
-        return REPLIES;
+        return RESPONSE_EXECUTORS;
     }
 
-    /**
-     * @param onFatal told when a task was rejected
-     */
+    /** Registers a store's handler, which is called when a task is rejected. */
     public static void join(Consumer<Throwable> onFatal) {
-        STORES.add(onFatal);
+        FATAL_ERROR_HANDLERS.add(onFatal);
     }
 
     public static void leave(Consumer<Throwable> onFatal) {
-        STORES.remove(onFatal);
+        FATAL_ERROR_HANDLERS.remove(onFatal);
     }
 
-    /** What a pool that serves groups must do with a task it cannot take. */
+    /**
+     * Reports a rejected task to every store as a fatal error. Every pool that runs Raft tasks must
+     * use this rejection handler.
+     */
     static void reject(Runnable task, ThreadPoolExecutor pool) {
         RejectedExecutionException e =
                 new RejectedExecutionException(
-                        "a task of a Raft group was rejected, its log may have a hole: " + pool);
-        STORES.forEach(store -> store.accept(e));
+                        "a Raft task was rejected, which may leave a gap in a Raft log: " + pool);
+        FATAL_ERROR_HANDLERS.forEach(handler -> handler.accept(e));
         throw e;
     }
 
-    private static ThreadFactory daemons(String name) {
-        AtomicInteger made = new AtomicInteger();
+    private static ThreadFactory daemonThreadFactory(String name) {
+        AtomicInteger threadCount = new AtomicInteger();
         return task ->
                 Thread.ofPlatform()
                         .daemon()
-                        .name(name + "-" + made.incrementAndGet())
+                        .name(name + "-" + threadCount.incrementAndGet())
                         .unstarted(task);
     }
 
@@ -152,36 +160,39 @@ public final class JRaftExecutors {
                     0,
                     TimeUnit.SECONDS,
                     new LinkedBlockingQueue<>(),
-                    daemons(name),
+                    daemonThreadFactory(name),
                     JRaftExecutors::reject);
             try {
-                prestartAllCoreThreads(); // later there may be none to be had
+                prestartAllCoreThreads(); // thread creation may fail later
             } catch (OutOfMemoryError e) {
-                LOG.warn("no threads for the Raft library yet: {}", e.getMessage());
+                LOG.warn("failed to prestart the Raft thread pool: {}", e.getMessage());
             }
         }
 
         /**
-         * The thread that has appended an entry also sends it, to one follower after the other,
-         * instead of waking a thread for each. Not at once, since it holds the group's lock here,
-         * but before it writes the entry to its own log.
+         * Routes a JRaft task according to the class that submitted it.
          *
-         * <p>Only what the library's log hands over is run so, which is short: it sends entries
-         * that are in memory, and puts its own end in its queue. All else gets a thread of the
-         * pool: it may copy a region, call whoever has proposed something, or be waited for by its
-         * caller. What notes a snapshot once its records are flushed waits while RocksDB does not
-         * keep up, as flushing does.
+         * <p>Tasks from the log manager are short: they send in-memory entries or enqueue a
+         * shutdown event. They run on the thread that appended the entries, which avoids waking one
+         * thread per follower. That thread holds the node's lock here, so it runs them after its
+         * current handler and before it writes the entries to its own log.
+         *
+         * <p>Tasks from the snapshot executor save snapshot metadata. They block during a RocksDB
+         * write stall, so they run on the flush thread.
+         *
+         * <p>All other tasks run on the pool, because they may transfer a snapshot, run a
+         * proposer's callback, or be awaited by the caller.
          */
         @Override
         public Future<?> submit(Runnable task) {
-            Class<?> from = task.getClass().getNestHost();
-            if (from.getName().startsWith(SNAPSHOTS) && this != FLUSHES) {
+            Class<?> submitter = task.getClass().getNestHost();
+            if (submitter.getName().startsWith(SNAPSHOT_EXECUTOR_CLASS) && this != FLUSHES) {
                 return FLUSHES.submit(task);
             }
-            if (from == LogManagerImpl.class) {
-                FutureTask<?> sending = new FutureTask<>(task, null);
-                if (RaftScheduler.runAfterwards(sending)) {
-                    return sending;
+            if (submitter == LogManagerImpl.class) {
+                FutureTask<?> sendTask = new FutureTask<>(task, null);
+                if (RaftScheduler.runAfterwards(sendTask)) {
+                    return sendTask;
                 }
             }
             return super.submit(task);

@@ -12,18 +12,21 @@ import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The library's timers, found by it as a service before its own, but for two things. The one that
- * ends read-index questions without an answer would wake up a thousand times a second, for good,
- * from the first question on. And nothing is put off for longer than the library can mean: it
- * reckons delays from two looks at the wall clock, and if that is set back in between it would not
- * turn to a follower again for as long.
+ * A JRaft timer factory with a coarser tick and bounded delays. JRaft loads it as a service in
+ * preference to the default.
+ *
+ * <p>The default ReadIndex timeout timer wakes up every millisecond, permanently, after the first
+ * request. This factory uses a 50 ms tick.
+ *
+ * <p>JRaft computes delays from two wall clock readings. If the clock is set back between them,
+ * replication to a follower would pause for the same amount of time. This factory caps the delay.
  */
 @SPI(name = "flaredb", priority = 100)
 public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
     private static final long TICK_MILLIS = 50;
     private static final int TICKS_PER_WHEEL = 512;
 
-    /** It waits for an election timeout at most. */
+    /** JRaft never intends to wait longer than an election timeout. */
     static final Duration LONGEST_DELAY = RaftTiming.LONGEST;
 
     @Override
@@ -37,31 +40,31 @@ public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
 
     @Override
     public Scheduler getRaftScheduler(boolean shared, int workers, String name) {
-        return new Bounded(super.getRaftScheduler(shared, workers, name));
+        return new BoundedDelayScheduler(super.getRaftScheduler(shared, workers, name));
     }
 
-    private record Bounded(Scheduler timers) implements Scheduler {
+    private record BoundedDelayScheduler(Scheduler delegate) implements Scheduler {
         @Override
         public ScheduledFuture<?> schedule(Runnable task, long delay, TimeUnit unit) {
             long nanos = Math.min(unit.toNanos(delay), LONGEST_DELAY.toNanos());
-            return timers.schedule(task, nanos, TimeUnit.NANOSECONDS);
+            return delegate.schedule(task, nanos, TimeUnit.NANOSECONDS);
         }
 
         @Override
         public ScheduledFuture<?> scheduleAtFixedRate(
                 Runnable task, long delay, long period, TimeUnit unit) {
-            return timers.scheduleAtFixedRate(task, delay, period, unit);
+            return delegate.scheduleAtFixedRate(task, delay, period, unit);
         }
 
         @Override
         public ScheduledFuture<?> scheduleWithFixedDelay(
-                Runnable task, long delay, long pause, TimeUnit unit) {
-            return timers.scheduleWithFixedDelay(task, delay, pause, unit);
+                Runnable task, long delay, long interval, TimeUnit unit) {
+            return delegate.scheduleWithFixedDelay(task, delay, interval, unit);
         }
 
         @Override
         public void shutdown() {
-            timers.shutdown();
+            delegate.shutdown();
         }
     }
 }

@@ -11,13 +11,19 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Our ids as the library's names. It wants addresses; ours say {@code STORE-PEER:0}, and the
- * transport looks the store up. They are in the log of every group, so they can never change.
+ * Converts between FlareDB's IDs and JRaft's group and peer IDs.
+ *
+ * <p>JRaft identifies a peer by address. FlareDB encodes a peer as {@code STORE-PEER:0}, and the
+ * transport resolves the store's real address. The encoding is persisted in every Raft log, so it
+ * must not change.
  */
 public final class PeerIdCodec {
     private PeerIdCodec() {}
 
-    /** Differs between clusters, since the library finds groups in one map for the process. */
+    /**
+     * Returns the JRaft group ID. It includes the cluster ID because JRaft's node registry is
+     * process-wide.
+     */
     public static String group(long clusterId, RegionId region) {
         return "c" + Long.toHexString(clusterId) + "-r" + Long.toUnsignedString(region.value());
     }
@@ -34,30 +40,29 @@ public final class PeerIdCodec {
         return new Configuration(of(members.voters()));
     }
 
-    public static RaftPeer peer(PeerId name) {
-        String[] parts = name.getIp().split("-", 2);
+    public static RaftPeer peer(PeerId id) {
+        String[] parts = id.getIp().split("-", 2);
         if (parts.length != 2) {
-            throw new IllegalArgumentException("no peer is called " + name);
+            throw new IllegalArgumentException("invalid peer ID, expected STORE-PEER: " + id);
         }
         return new RaftPeer(Long.parseUnsignedLong(parts[0]), Long.parseUnsignedLong(parts[1]));
     }
 
-    public static RaftPeer parse(String name) {
+    public static RaftPeer parse(String id) {
         PeerId parsed = new PeerId();
-        if (!parsed.parse(name)) {
-            throw new IllegalArgumentException("no peer is called " + name);
+        if (!parsed.parse(id)) {
+            throw new IllegalArgumentException("invalid peer ID, expected STORE-PEER:0: " + id);
         }
         return peer(parsed);
     }
 
-    public static @Nullable RaftPeer peerOrNull(@Nullable PeerId name) {
-        return name == null || name.isEmpty() ? null : peer(name);
+    public static @Nullable RaftPeer peerOrNull(@Nullable PeerId id) {
+        return id == null || id.isEmpty() ? null : peer(id);
     }
 
-    /** Those of a snapshot; of a change that was under way those it leads to. */
-    public static RaftConfiguration members(SnapshotMeta noted) {
-        return new RaftConfiguration(
-                noted.getPeersList().stream().map(PeerIdCodec::parse).toList());
+    /** Returns the configuration of a snapshot; under joint consensus, the new configuration. */
+    public static RaftConfiguration members(SnapshotMeta meta) {
+        return new RaftConfiguration(meta.getPeersList().stream().map(PeerIdCodec::parse).toList());
     }
 
     public static RaftConfiguration members(Configuration configuration) {

@@ -19,14 +19,15 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A group's log in the store's engine. A write that fails is reported as failed, whereupon the
- * library stops the replica, and to the store, since its disk is everybody's. So is a read that
- * fails.
+ * Implements JRaft's {@link LogStorage} on the storage engine's Raft log.
+ *
+ * <p>A failed write is reported to JRaft, which stops the replica. Failed reads and writes are also
+ * fatal for the store, because all groups share the disk.
  */
 public final class EngineLogStorage implements LogStorage {
     private final RaftLog log;
     private final Consumer<Throwable> onFatal;
-    private final EntryCache newest = new EntryCache(this::read);
+    private final EntryCache cache = new EntryCache(this::read);
     private final LogEntryEncoder encoder = V2Encoder.INSTANCE;
     private final LogEntryDecoder decoder = V2Decoder.INSTANCE;
 
@@ -43,25 +44,26 @@ public final class EngineLogStorage implements LogStorage {
             if (entry == null) {
                 return false;
             }
-            ConfigurationEntry found = new ConfigurationEntry();
-            found.setId(entry.getId().copy());
-            found.setConf(new Configuration(entry.getPeers(), entry.getLearners()));
+            ConfigurationEntry configuration = new ConfigurationEntry();
+            configuration.setId(entry.getId().copy());
+            configuration.setConf(new Configuration(entry.getPeers(), entry.getLearners()));
             if (entry.getOldPeers() != null) {
-                found.setOldConf(new Configuration(entry.getOldPeers(), entry.getOldLearners()));
+                configuration.setOldConf(
+                        new Configuration(entry.getOldPeers(), entry.getOldLearners()));
             }
-            configurations.add(found);
+            configurations.add(configuration);
         }
-        // Else it would be read for each heartbeat until another is appended.
+        // Cache the last entry, or every heartbeat would read it until the next append.
         LogEntry last = getEntry(log.lastIndex());
         if (last != null) {
-            newest.add(last);
+            cache.add(last);
         }
         return true;
     }
 
     @Override
     public void shutdown() {
-        // The engine outlives its groups.
+        // The storage engine outlives its groups.
     }
 
     @Override
@@ -76,8 +78,8 @@ public final class EngineLogStorage implements LogStorage {
 
     @Override
     public @Nullable LogEntry getEntry(long index) {
-        LogEntry known = newest.get(index);
-        return known != null ? known : read(index);
+        LogEntry cached = cache.get(index);
+        return cached != null ? cached : read(index);
     }
 
     private @Nullable LogEntry read(long index) {
@@ -85,7 +87,8 @@ public final class EngineLogStorage implements LogStorage {
         try {
             stored = log.read(index);
         } catch (RuntimeException e) {
-            onFatal.accept(e); // or a follower would wait for ever for an entry that rotted here
+            // Otherwise a follower would wait forever for an entry that is corrupt on this store.
+            onFatal.accept(e);
             throw e;
         }
         return stored == null ? null : decoder.decode(stored);
@@ -109,14 +112,14 @@ public final class EngineLogStorage implements LogStorage {
             return 0;
         }
         long first = entries.get(0).getId().getIndex();
-        if (!succeeds(() -> log.append(first, encoded(entries), RaftScheduler::runNextLog))) {
+        if (!tryWrite(() -> log.append(first, encode(entries), RaftScheduler::runNextLog))) {
             return 0;
         }
-        entries.forEach(newest::add);
+        entries.forEach(cache::add);
         return entries.size();
     }
 
-    private List<RaftLog.Entry> encoded(List<LogEntry> entries) {
+    private List<RaftLog.Entry> encode(List<LogEntry> entries) {
         List<RaftLog.Entry> encoded = new ArrayList<>(entries.size());
         for (LogEntry entry : entries) {
             encoded.add(
@@ -129,26 +132,26 @@ public final class EngineLogStorage implements LogStorage {
 
     @Override
     public boolean truncatePrefix(long firstIndexKept) {
-        return succeeds(() -> log.truncatePrefix(firstIndexKept));
+        return tryWrite(() -> log.truncatePrefix(firstIndexKept));
     }
 
     @Override
     public boolean truncateSuffix(long lastIndexKept) {
-        newest.clear();
-        return succeeds(() -> log.truncateSuffix(lastIndexKept));
+        cache.clear();
+        return tryWrite(() -> log.truncateSuffix(lastIndexKept));
     }
 
     @Override
     public boolean reset(long nextLogIndex) {
-        newest.clear();
-        return succeeds(() -> log.reset(nextLogIndex));
+        cache.clear();
+        return tryWrite(() -> log.reset(nextLogIndex));
     }
 
-    private boolean succeeds(Runnable change) {
+    private boolean tryWrite(Runnable write) {
         try {
-            change.run();
+            write.run();
             return true;
-        } catch (RuntimeException | Error e) { // the library would swallow it, and go on
+        } catch (RuntimeException | Error e) { // JRaft would ignore the exception and continue.
             onFatal.accept(e);
             return false;
         }

@@ -13,11 +13,11 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Term and vote of a replica in the store's engine: durable before the library asks for votes or
- * answers with one. A write that fails stops the replica; not every caller in the library looks at
- * the answer.
+ * Persists a replica's hard state (term and vote) in the storage engine. The state is durable
+ * before JRaft requests or grants a vote.
  *
- * <p>Called under the library's lock of the replica.
+ * <p>A failed write stops the replica directly, because some JRaft callers ignore the return value.
+ * JRaft calls this class while holding the node's lock.
  */
 public final class EngineMetaStorage implements RaftMetaStorage {
     private final RaftLog log;
@@ -62,7 +62,8 @@ public final class EngineMetaStorage implements RaftMetaStorage {
     public PeerId getVotedFor() {
         PeerId peer = PeerId.emptyPeer();
         if (!state.vote().isEmpty() && !peer.parse(state.vote())) {
-            throw new IllegalStateException("no vote: " + state.vote());
+            throw new IllegalStateException(
+                    "invalid peer ID in the persisted vote: " + state.vote());
         }
         return peer;
     }
@@ -73,7 +74,9 @@ public final class EngineMetaStorage implements RaftMetaStorage {
     }
 
     private boolean save(HardState next) {
-        if (shutDown) { // and the region's next replica here may have begun; no answer says less
+        // A new replica of the region may already own the hard state. Throw, because JRaft may
+        // ignore a false return value.
+        if (shutDown) {
             throw new IllegalStateException("the replica is shut down");
         }
         try {
@@ -87,7 +90,7 @@ public final class EngineMetaStorage implements RaftMetaStorage {
                         new RaftException(
                                 ErrorType.ERROR_TYPE_META,
                                 RaftError.EIO,
-                                "term and vote could not be saved: %s",
+                                "failed to persist the term and vote: %s",
                                 String.valueOf(e.getMessage())));
             }
             return false;

@@ -8,80 +8,90 @@ import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The end of a group's log in memory. The library keeps an entry only until it is applied, but asks
- * for the last one's term with every heartbeat, sent or received, and every round of reads.
+ * Caches the most recent entries of a group's log. JRaft evicts an entry once it is applied, but
+ * looks up the last entry's term for every heartbeat sent or received and for every ReadIndex
+ * batch.
  *
- * <p>One thread at a time changes it, which must do so in the order in which it changes the log;
- * any thread reads.
+ * <p>Any thread may read the cache. One thread at a time may update it, in the same order as the
+ * log.
  */
 final class EntryCache {
-    /** The last applied entry is asked for too, and some may have been appended since. */
-    private static final int MOST = 8;
+    /**
+     * JRaft also looks up the last applied entry, which may be a few entries behind the last one.
+     */
+    private static final int MAX_ENTRIES = 8;
 
-    /** A store may have hundreds of groups. */
-    private static final long MOST_BYTES = 256 << 10;
+    /** The limit is small because a store may host hundreds of groups. */
+    private static final long MAX_BYTES = 256 << 10;
 
-    private final AtomicReferenceArray<@Nullable LogEntry> slots = new AtomicReferenceArray<>(MOST);
+    private final AtomicReferenceArray<@Nullable LogEntry> slots =
+            new AtomicReferenceArray<>(MAX_ENTRIES);
     private final LongFunction<@Nullable LogEntry> log;
 
     /**
-     * @param log to read an entry from
+     * Creates an empty cache.
+     *
+     * @param log reads an entry from the log
      */
     EntryCache(LongFunction<@Nullable LogEntry> log) {
         this.log = log;
     }
 
-    /** Takes the entry behind the one before, and forgets the oldest if it becomes too much. */
+    /** Adds the next entry and evicts the oldest entries if the cache exceeds its limits. */
     void add(LogEntry entry) {
         long index = entry.getId().getIndex();
-        slots.set(slot(index), entry.estimatedSize() > MOST_BYTES ? new WithoutData(entry) : entry);
+        slots.set(slot(index), entry.estimatedSize() > MAX_BYTES ? new LazyEntry(entry) : entry);
         long bytes = 0;
-        for (long i = index; i > index - MOST; i--) {
-            LogEntry kept = get(i);
-            bytes += kept == null ? 0 : kept.estimatedSize();
-            if (bytes > MOST_BYTES) {
+        for (long i = index; i > index - MAX_ENTRIES; i--) {
+            LogEntry cached = get(i);
+            bytes += cached == null ? 0 : cached.estimatedSize();
+            if (bytes > MAX_BYTES) {
                 slots.set(slot(i), null);
             }
         }
     }
 
-    /** The entry at {@code index}; null: it is not known here. */
+    /** Returns the entry at {@code index}, or null if it is not cached. */
     @Nullable LogEntry get(long index) {
         LogEntry entry = slots.get(slot(index));
         return entry != null && entry.getId().getIndex() == index ? entry : null;
     }
 
-    /** Forgets all. */
     void clear() {
-        for (int i = 0; i < MOST; i++) {
+        for (int i = 0; i < MAX_ENTRIES; i++) {
             slots.set(i, null);
         }
     }
 
-    /** Too large to be kept: its data is read if it is wanted, which mostly it is not. */
-    private final class WithoutData extends LogEntry {
-        private volatile WeakReference<@Nullable LogEntry> read = new WeakReference<>(null);
+    /**
+     * A placeholder for an entry that is too large to cache. Its data is read on demand, which is
+     * rare.
+     */
+    private final class LazyEntry extends LogEntry {
+        private volatile WeakReference<@Nullable LogEntry> loaded = new WeakReference<>(null);
 
-        WithoutData(LogEntry whole) {
-            super(whole.getType());
-            setId(whole.getId());
+        LazyEntry(LogEntry fullEntry) {
+            super(fullEntry.getType());
+            setId(fullEntry.getId());
         }
 
         @Override
         public ByteBuffer getData() {
-            LogEntry whole = read.get();
-            if (whole == null) { // who sends it asks several times
-                whole = log.apply(getId().getIndex());
-                if (whole == null || !whole.getId().equals(getId())) {
-                    throw new IllegalStateException("the log has entry " + getId() + " no more");
+            LogEntry fullEntry = loaded.get();
+            // Keep a weak reference, because a replicator requests the data several times.
+            if (fullEntry == null) {
+                fullEntry = log.apply(getId().getIndex());
+                if (fullEntry == null || !fullEntry.getId().equals(getId())) {
+                    throw new IllegalStateException(
+                            "entry " + getId() + " is no longer in the log");
                 }
-                read = new WeakReference<>(whole);
+                loaded = new WeakReference<>(fullEntry);
             }
-            return whole.getData();
+            return fullEntry.getData();
         }
     }
 
     private static int slot(long index) {
-        return (int) Long.remainderUnsigned(index, MOST);
+        return (int) Long.remainderUnsigned(index, MAX_ENTRIES);
     }
 }

@@ -5,50 +5,61 @@ import java.util.List;
 import java.util.concurrent.Executor;
 
 /**
- * The turns in which a busy store does what comes for its groups, say from one other store: what
- * waits together is done on one thread, with all that it leads to. So the entries of many groups
- * share a sync, the messages about them leave together, and one thread is woken instead of one for
- * each. What comes during a turn waits for the next.
+ * Batches work across Raft groups, such as the messages received from one store.
  *
- * <p>Thread-safe; never blocks.
+ * <p>One thread runs all pending tasks and the queue work that they trigger as a <em>scheduling
+ * batch</em>. The groups in a batch share one fsync, their outgoing messages are coalesced, and
+ * only one thread is woken. Tasks submitted during a batch run in the next one.
+ *
+ * <p>Thread-safe and non-blocking.
  */
 public final class BatchingExecutor implements Executor {
-    private final LimitedExecutor lane;
+    private final LimitedExecutor batches;
 
-    /** Turns take half of the processors: the others are busy with requests and answers. */
+    /**
+     * Creates an executor that uses up to half of the CPU cores, leaving the rest for client
+     * requests.
+     */
     public BatchingExecutor() {
         this(Math.max(1, Runtime.getRuntime().availableProcessors() / 2));
     }
 
     /**
-     * @param mostAtOnce how many threads at a time are at it; others take over from those that are
-     *     held up
+     * Creates an executor with the given concurrency.
+     *
+     * @param maxConcurrency the maximum number of concurrent batches; the work of a blocked batch
+     *     moves to other threads
      */
-    public BatchingExecutor(int mostAtOnce) {
-        lane = LimitedExecutor.ofGroups(mostAtOnce);
-    }
-
-    /** Runs a short task that makes work for groups, say proposes an entry, in a turn. */
-    @Override
-    public void execute(Runnable task) {
-        lane.execute(task);
+    public BatchingExecutor(int maxConcurrency) {
+        batches = LimitedExecutor.ofGroups(maxConcurrency);
     }
 
     /**
-     * Runs a task now, and in a turn what it gives to groups' queues and lanes. Unless that is one
-     * alone while no turn is under way: it is done at once, on a thread of its own.
+     * Runs a task in a scheduling batch. The task must be short and only enqueue work for groups,
+     * for example by proposing an entry.
+     */
+    @Override
+    public void execute(Runnable task) {
+        batches.execute(task);
+    }
+
+    /**
+     * Runs a task on the calling thread, then runs the queues that it scheduled as one batch. If it
+     * scheduled a single queue and no batch is running, that queue runs immediately without
+     * batching.
      *
-     * @param task only puts things there
+     * @param task a task that only enqueues work
      */
     public void handOver(Runnable task) {
         List<Runnable> queues = new ArrayList<>();
         try {
             RaftScheduler.collect(task, queues);
-        } finally { // else those that it has come to would never be run again
-            if (queues.size() == 1 && !lane.isBusy()) {
+            // Even if the task fails: a queue that is marked as scheduled is never scheduled again.
+        } finally {
+            if (queues.size() == 1 && !batches.isBusy()) {
                 RaftScheduler.run(queues.get(0));
             } else if (!queues.isEmpty()) {
-                lane.execute(() -> queues.forEach(RaftScheduler::run));
+                batches.execute(() -> queues.forEach(RaftScheduler::run));
             }
         }
     }

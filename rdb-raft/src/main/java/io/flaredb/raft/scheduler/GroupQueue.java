@@ -1,10 +1,12 @@
 package io.flaredb.raft.scheduler;
 
-/** A queue of a group, run by the {@link RaftScheduler} when something waits in it. */
+/** An event queue of a Raft group. The {@link RaftScheduler} runs it when it has pending events. */
 public interface GroupQueue extends Runnable {
-    /** Whether it writes to the group's log, and then waits for the disk. */
+    /** Returns whether this queue writes to the group's log and waits for an fsync. */
     boolean isOfLog();
 
-    /** Whether it would do so now, and once. */
+    /**
+     * Returns whether this is a log queue with exactly one pending event, so that it writes once.
+     */
     boolean writesOnce();
 }

@@ -8,44 +8,48 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs tasks on the {@link RaftScheduler}, so many at a time; one at a time runs them in the order
- * in which they come. Has no thread while there is nothing to do. Thread-safe; never blocks.
+ * Runs tasks on the {@link RaftScheduler} with a concurrency limit. With a limit of 1, tasks run in
+ * submission order. An idle executor holds no thread.
+ *
+ * <p>Thread-safe and non-blocking.
  */
 public final class LimitedExecutor implements Executor {
     private static final Logger LOG = LoggerFactory.getLogger(LimitedExecutor.class);
 
-    private final int mostAtOnce;
-    private final boolean ofGroups;
-    private final Queue<Runnable> waiting = new ArrayDeque<>(); // guarded by this
+    private final int maxConcurrency;
+    private final boolean batching;
+    private final Queue<Runnable> pending = new ArrayDeque<>(); // guarded by this
     private int running; // guarded by this
-    private final Runnable endTurn = this::endTurn;
+    private final Runnable endBatch = this::endBatch;
 
-    public LimitedExecutor(int mostAtOnce) {
-        this(mostAtOnce, false);
+    public LimitedExecutor(int maxConcurrency) {
+        this(maxConcurrency, false);
     }
 
-    private LimitedExecutor(int mostAtOnce, boolean ofGroups) {
-        this.mostAtOnce = mostAtOnce;
-        this.ofGroups = ofGroups;
+    private LimitedExecutor(int maxConcurrency, boolean batching) {
+        this.maxConcurrency = maxConcurrency;
+        this.batching = batching;
     }
 
-    /** One for {@link BatchingExecutor}. */
-    static LimitedExecutor ofGroups(int mostAtOnce) {
-        return new LimitedExecutor(mostAtOnce, true);
+    /**
+     * Creates an executor that runs its tasks in scheduling batches, for {@link BatchingExecutor}.
+     */
+    static LimitedExecutor ofGroups(int maxConcurrency) {
+        return new LimitedExecutor(maxConcurrency, true);
     }
 
     @Override
     public void execute(Runnable task) {
         synchronized (this) {
-            waiting.add(task);
-            if (running == mostAtOnce || RaftScheduler.isToRun(endTurn)) {
-                return; // a turn that ends looks again
+            pending.add(task);
+            if (running == maxConcurrency || RaftScheduler.isToRun(endBatch)) {
+                return; // a running batch checks the queue again when it ends
             }
             running++;
         }
         try {
-            takeTurn();
-        } catch (Error e) { // the caller's stack is full, say: the next one takes the turn
+            startBatch();
+        } catch (Error e) { // For example a stack overflow. The next caller starts the batch.
             synchronized (this) {
                 running--;
             }
@@ -57,51 +61,54 @@ public final class LimitedExecutor implements Executor {
         return running > 0;
     }
 
-    private void takeTurn() {
-        if (ofGroups) {
-            RaftScheduler.runTogether(this::runWaiting, endTurn);
+    private void startBatch() {
+        if (batching) {
+            RaftScheduler.runTogether(this::runPending, endBatch);
         } else {
             RaftScheduler.run(() -> {
-                runWaiting();
-                endTurn();
+                runPending();
+                endBatch();
             });
         }
     }
 
-    /** Not more than waits now: what a task has made work for has its turn then. */
-    private void runWaiting() {
-        for (int left = waitingNow(); left > 0; left--) {
+    /**
+     * Runs only the tasks that are pending now, so that the work they trigger runs before later
+     * tasks.
+     */
+    private void runPending() {
+        for (int remaining = pendingCount(); remaining > 0; remaining--) {
             Runnable next = next();
-            if (next != null) { // else another turn was faster
+            if (next != null) { // null if a concurrent batch took the task
                 run(next);
             }
         }
     }
 
-    private void endTurn() {
-        if (!isOver()) {
-            takeTurn();
+    private void endBatch() {
+        if (!releaseIfIdle()) {
+            startBatch();
         }
     }
 
     private static void run(Runnable task) {
         try {
             task.run();
-        } catch (RuntimeException | Error e) { // those behind it need this turn
-            LOG.error("a task of a Raft group failed", e);
+        } catch (RuntimeException | Error e) { // the remaining tasks must still run
+            LOG.error("unexpected exception in a Raft task", e);
         }
     }
 
-    private synchronized int waitingNow() {
-        return waiting.size();
+    private synchronized int pendingCount() {
+        return pending.size();
     }
 
     private synchronized @Nullable Runnable next() {
-        return waiting.poll();
+        return pending.poll();
     }
 
-    private synchronized boolean isOver() {
-        if (waiting.isEmpty()) {
+    private synchronized boolean releaseIfIdle() {
+        if (pending.isEmpty()) {
             running--;
             return true;
         }

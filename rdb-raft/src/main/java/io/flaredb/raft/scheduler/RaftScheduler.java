@@ -18,74 +18,78 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs the queues of all groups of the process, each on one thread at a time.
+ * Runs the event queues of all Raft groups in the process on a shared set of worker threads. Each
+ * queue runs on one thread at a time.
  *
- * <p>A write passes three queues of the Raft library: proposals, log, state machine. With a thread
- * for each, as the library has it, three threads are woken one after the other, which takes longer
- * than what they do. Here a thread that makes work for a queue does it itself once it is done with
- * its own: no other is woken. If by then there is more, say the next entries to be logged while
- * these are applied, another thread takes that.
+ * <p>A write passes through three JRaft queues: proposal, log and state machine. JRaft normally
+ * dedicates a thread to each, and the three wake-ups take longer than the work itself. Here, a
+ * worker that schedules a queue runs that queue itself after the current one. If it schedules more
+ * than one, for example to append new entries while others are applied, another worker takes the
+ * rest.
  *
- * <p>So it is with sending entries to followers. That comes before the next queue, which is the
- * log's: it waits for the disk.
+ * <p>The same worker also sends entries to followers. It does so before it runs the log queue,
+ * which blocks on the disk.
  *
- * <p>There are as many threads as have something to do at the same time, those that wait for the
- * disk included; never more than queues. One that has been idle for half a minute ends. Work that a
- * thread has set aside for itself while it is held up is given to another within {@value
- * #RELIEF_MILLIS} ms, so a queue waits for another one's handler no longer than that. Only logs
- * that are written together wait for each other: for the same disk, unless a callback of one
- * embedded store writes to another.
+ * <p>The pool grows to the number of queues that are running or blocked at the same time. A worker
+ * exits after 30 s of idleness. If a worker blocks, a watchdog moves its local tasks to other
+ * workers within {@value #WATCHDOG_INTERVAL_MILLIS} ms, which bounds how long one queue can delay
+ * another. The exception is log queues that share an fsync. They wait for the same disk, unless a
+ * callback of one embedded store writes to another store.
  */
 public final class RaftScheduler {
     private static final Logger LOG = LoggerFactory.getLogger(RaftScheduler.class);
     private static final long IDLE_NANOS = TimeUnit.SECONDS.toNanos(30);
-    private static final long RELIEF_MILLIS = 50;
+    private static final long WATCHDOG_INTERVAL_MILLIS = 50;
 
-    /** That share a sync with the first one; each takes some of the thread's stack. */
-    private static final int MOST_LOGS = 32;
+    /**
+     * The maximum number of additional logs that share one fsync. Each is a nested call and uses
+     * stack space.
+     */
+    private static final int MAX_NESTED_LOGS = 32;
 
     private static final Queue<Runnable> READY = new ConcurrentLinkedQueue<>();
     private static final ConcurrentLinkedDeque<Worker> IDLE = new ConcurrentLinkedDeque<>();
-    private static final Set<Worker> ALL = ConcurrentHashMap.newKeySet();
-    private static final AtomicLong MADE = new AtomicLong();
+    private static final Set<Worker> WORKERS = ConcurrentHashMap.newKeySet();
+    private static final AtomicLong LAST_WORKER_ID = new AtomicLong();
 
     /**
-     * Whether a thread is on its way to what is ready. It wakes the next one if it finds more than
-     * it can take, so many that come at once wake no more threads than are needed.
+     * Whether a worker is being woken. That worker wakes the next one if more tasks are ready, so a
+     * burst of tasks wakes no more workers than necessary.
      */
     private static final AtomicBoolean WAKING = new AtomicBoolean();
 
-    /** What the calling thread hands over, while that is collected. */
+    /** The queues scheduled by the current thread during {@link #collect}. */
     private static final ThreadLocal<@Nullable List<Runnable>> COLLECTED = new ThreadLocal<>();
 
-    private static final AtomicBoolean RELIEVING = new AtomicBoolean();
+    private static final AtomicBoolean WATCHDOG_RUNNING = new AtomicBoolean();
 
-    /** For when there is no thread to be had; its own is there from the start. */
-    private static final Executor LATER =
-            CompletableFuture.delayedExecutor(RELIEF_MILLIS, TimeUnit.MILLISECONDS, Runnable::run);
+    /** Retries a wake-up after thread creation has failed. Its own thread is started eagerly. */
+    private static final Executor RETRY_EXECUTOR =
+            CompletableFuture.delayedExecutor(
+                    WATCHDOG_INTERVAL_MILLIS, TimeUnit.MILLISECONDS, Runnable::run);
 
     static {
-        LATER.execute(() -> {});
+        RETRY_EXECUTOR.execute(() -> {});
     }
 
     private RaftScheduler() {}
 
     /**
-     * Runs what waits in a queue, soon. Never blocks.
+     * Schedules a queue. Never blocks.
      *
-     * @param queue must not be handed over again before it runs
+     * @param queue the queue, which must not be scheduled again before it runs
      */
     public static void run(Runnable queue) {
         List<Runnable> collected = COLLECTED.get();
         if (collected != null) {
             collected.add(queue);
         } else {
-            runNow(queue);
+            schedule(queue);
         }
     }
 
-    private static void runNow(Runnable queue) {
-        if (Thread.currentThread() instanceof Worker worker && worker.takes()) {
+    private static void schedule(Runnable queue) {
+        if (Thread.currentThread() instanceof Worker worker && worker.acceptsLocalTask()) {
             worker.next.add(queue);
         } else {
             runElsewhere(queue);
@@ -93,8 +97,8 @@ public final class RaftScheduler {
     }
 
     /**
-     * Runs a task now, and collects the queues that it hands over instead of running them: to be
-     * run by the caller, also if the task fails.
+     * Runs a task on the calling thread and collects the queues that it schedules instead of
+     * running them. The caller must run those queues even if the task fails.
      */
     static void collect(Runnable task, List<Runnable> into) {
         COLLECTED.set(into);
@@ -106,29 +110,28 @@ public final class RaftScheduler {
     }
 
     /**
-     * Runs a task that makes work for the queues of several groups, soon. The thread that runs it
-     * does all of that itself, whatever it leads to, so that no other is woken and the groups'
-     * entries share a sync.
+     * Schedules a task that starts a scheduling batch. One worker runs the task and all queue work
+     * that it triggers, so no other worker is woken and the groups share an fsync.
      *
-     * @param whenDone run then; or once the thread is held up, with its work given to others
+     * @param onBatchEnd runs when the batch ends, or when the watchdog redistributes its tasks
      */
-    static void runTogether(Runnable task, Runnable whenDone) {
-        runNow(() -> {
-            ((Worker) Thread.currentThread()).together.add(whenDone);
+    static void runTogether(Runnable task, Runnable onBatchEnd) {
+        schedule(() -> {
+            ((Worker) Thread.currentThread()).batchCallbacks.add(onBatchEnd);
             task.run();
         });
     }
 
-    /** Whether the calling thread does such work, and will run this when it is done. */
-    static boolean isToRun(Runnable whenDone) {
+    /** Returns whether the calling thread is running a batch that ends with this callback. */
+    static boolean isToRun(Runnable onBatchEnd) {
         return Thread.currentThread() instanceof Worker worker
-                && worker.together.contains(whenDone);
+                && worker.batchCallbacks.contains(onBatchEnd);
     }
 
     /**
-     * Lets the calling thread run another one of its queues that writes to a log, if there is one.
-     * To be called by such a queue when it has written, and is about to wait for the disk: the last
-     * one that is called so waits for all.
+     * Runs another of the calling worker's pending log queues, if there is one. A log queue calls
+     * this method between its write and its fsync, so the innermost fsync covers the writes of all
+     * of them.
      */
     public static void runNextLog() {
         if (Thread.currentThread() instanceof Worker worker) {
@@ -137,30 +140,30 @@ public final class RaftScheduler {
     }
 
     /**
-     * Runs a short task on the calling thread, once the queue that it runs now is done, with the
-     * locks of its handler released, and before any other queue. If it is held up, another thread
-     * runs it.
+     * Runs a short task on the calling worker after the current queue has finished and released its
+     * locks, and before any other queue. If the worker blocks, another worker runs the task.
      *
-     * @return false if the caller is none of these threads: then nothing runs the task
+     * @return false if the caller is not a worker, in which case the task is not run
      */
     public static boolean runAfterwards(Runnable task) {
-        return Thread.currentThread() instanceof Worker worker && worker.afterwards.add(task);
+        return Thread.currentThread() instanceof Worker worker && worker.followUps.add(task);
     }
 
     /**
-     * Runs a short task on the calling thread when it has done what several groups have waiting,
-     * but before it waits for the disk, and as soon as it has. If it is held up, another thread
-     * runs it.
+     * Defers a short task until the calling worker has run the queues of its scheduling batch.
+     * Deferred tasks also run immediately before and after an fsync. If the worker blocks, another
+     * worker runs the task.
      *
-     * @return false if the caller does not work for several groups: then nothing runs the task
+     * @return false if the caller is not running a scheduling batch, in which case the task is not
+     *     run
      */
     public static boolean putOff(Runnable task) {
         return Thread.currentThread() instanceof Worker worker
-                && !worker.together.isEmpty()
-                && worker.putOff.add(task);
+                && !worker.batchCallbacks.isEmpty()
+                && worker.deferred.add(task);
     }
 
-    /** Runs a task soon, on another of these threads. */
+    /** Adds a task to the shared queue and wakes a worker for it. */
     public static void runElsewhere(Runnable task) {
         READY.add(task);
         wake();
@@ -168,26 +171,27 @@ public final class RaftScheduler {
 
     private static void wake() {
         if (WAKING.get() || !WAKING.compareAndSet(false, true)) {
-            return; // who is on its way looks again afterwards
+            return; // the worker being woken checks the queue again
         }
         try {
             wakeWorker();
-        } catch (Error e) { // no more threads to be had, or the caller's stack is full
+        } catch (Error e) { // thread creation failed or the stack overflowed
             WAKING.set(false);
             wakeLater(e);
         }
     }
 
-    private static void wakeLater(Error why) {
+    private static void wakeLater(Error cause) {
         try {
-            LATER.execute(RaftScheduler::wake);
-            LOG.error("no thread for the queues of Raft groups", why);
-        } catch (Error e) { // neither here: who looks after those that are held up sees it
+            RETRY_EXECUTOR.execute(RaftScheduler::wake);
+            LOG.error("failed to start or wake a Raft worker thread; retrying", cause);
+            // The retry could not be scheduled either. The watchdog will find the ready tasks.
+        } catch (Error e) {
         }
     }
 
     private static void wakeWorker() {
-        Worker worker = IDLE.pollFirst(); // the last to have worked: its caches are warm
+        Worker worker = IDLE.pollFirst(); // the most recently active worker has warm CPU caches
         if (worker == null) {
             new Worker().start();
         } else {
@@ -197,37 +201,42 @@ public final class RaftScheduler {
     }
 
     private static final class Worker extends Thread {
-        /** To be run after what is running, before {@link #next}; any thread may take them away. */
-        private final Queue<Runnable> afterwards = new ConcurrentLinkedQueue<>();
+        /**
+         * Tasks to run after the current queue and before {@link #next}. The watchdog may steal
+         * from this and the following queues.
+         */
+        private final Queue<Runnable> followUps = new ConcurrentLinkedQueue<>();
 
         /**
-         * The queue to be run after that, or all those that it has made work for while it does
-         * things {@link #together}; any thread may take them away.
+         * The next queue to run or, during a scheduling batch, all queues that the batch has
+         * scheduled.
          */
         private final Queue<Runnable> next = new ConcurrentLinkedQueue<>();
 
-        /** To be run when it has done all that; any thread may take them away. */
-        private final Queue<Runnable> together = new ConcurrentLinkedQueue<>();
+        /**
+         * Callbacks to run at the end of the scheduling batch. Non-empty while a batch is running.
+         */
+        private final Queue<Runnable> batchCallbacks = new ConcurrentLinkedQueue<>();
 
-        /** To be run once there is no next, or a log waits; any thread may take them away. */
-        private final Queue<Runnable> putOff = new ConcurrentLinkedQueue<>();
+        /** Tasks to run when {@link #next} is empty, and before and after an fsync. */
+        private final Queue<Runnable> deferred = new ConcurrentLinkedQueue<>();
 
-        private final List<Queue<Runnable>> inOrder =
-                List.of(afterwards, next, putOff, together, READY);
+        private final List<Queue<Runnable>> queuesByPriority =
+                List.of(followUps, next, deferred, batchCallbacks, READY);
 
         private final BusyPoll poll = new BusyPoll();
-        private int logsRunning; // one called by the other
+        private int nestedLogs; // the depth of nested log queue calls
         private volatile boolean woken = true;
 
         Worker() {
-            super("raft-queues-" + MADE.incrementAndGet());
+            super("raft-worker-" + LAST_WORKER_ID.incrementAndGet());
             setDaemon(true);
         }
 
         @Override
         public void run() {
-            ALL.add(this);
-            relieve();
+            WORKERS.add(this);
+            startWatchdog();
             while (woken) {
                 Runnable queue = READY.poll();
                 WAKING.set(false);
@@ -236,59 +245,61 @@ public final class RaftScheduler {
                 }
                 while (queue != null) {
                     run(queue);
-                    if (queue instanceof GroupQueue known && known.isOfLog()) {
-                        runPutOff(); // perhaps that it is written: before it is applied
+                    if (queue instanceof GroupQueue groupQueue && groupQueue.isOfLog()) {
+                        runDeferred(); // send append responses before applying the entries
                     }
-                    queue = following();
+                    queue = nextTask();
                 }
-                rest();
+                awaitWork();
             }
-            ALL.remove(this);
+            WORKERS.remove(this);
         }
 
-        private void runPutOff() {
-            for (Runnable task = putOff.poll(); task != null; task = putOff.poll()) {
+        private void runDeferred() {
+            for (Runnable task = deferred.poll(); task != null; task = deferred.poll()) {
                 run(task);
             }
         }
 
-        @SuppressWarnings("ModifyCollectionInEnhancedForLoop") // a concurrent queue
+        @SuppressWarnings("ModifyCollectionInEnhancedForLoop") // the queue is concurrent
         private void runNextLog() {
-            runPutOff();
-            if (logsRunning == MOST_LOGS) {
+            runDeferred();
+            if (nestedLogs == MAX_NESTED_LOGS) {
                 return;
             }
             for (Runnable queue : next) {
-                if (queue instanceof GroupQueue known && known.writesOnce() && next.remove(queue)) {
-                    logsRunning++;
+                if (queue instanceof GroupQueue groupQueue
+                        && groupQueue.writesOnce()
+                        && next.remove(queue)) {
+                    nestedLogs++;
                     try {
                         run(queue);
                     } finally {
-                        logsRunning--;
+                        nestedLogs--;
                     }
                     return;
                 }
             }
         }
 
-        /** Whether it does itself what it makes work for now. */
-        private boolean takes() {
-            return next.isEmpty() || !together.isEmpty();
+        /** Returns whether a newly scheduled queue should run on this worker. */
+        private boolean acceptsLocalTask() {
+            return next.isEmpty() || !batchCallbacks.isEmpty();
         }
 
-        private @Nullable Runnable following() {
-            for (Queue<Runnable> tasks : inOrder) {
-                Runnable following = tasks.poll();
-                if (following != null) {
-                    return following;
+        private @Nullable Runnable nextTask() {
+            for (Queue<Runnable> tasks : queuesByPriority) {
+                Runnable nextTask = tasks.poll();
+                if (nextTask != null) {
+                    return nextTask;
                 }
             }
             return null;
         }
 
-        /** Lets others run what it has set aside for itself. */
-        private void giveAway() {
-            for (Queue<Runnable> tasks : List.of(putOff, afterwards, next, together)) {
+        /** Moves this worker's local tasks to the shared queue. */
+        private void releaseLocalTasks() {
+            for (Queue<Runnable> tasks : List.of(deferred, followUps, next, batchCallbacks)) {
                 for (Runnable task = tasks.poll(); task != null; task = tasks.poll()) {
                     runElsewhere(task);
                 }
@@ -298,59 +309,64 @@ public final class RaftScheduler {
         private static void run(Runnable queue) {
             try {
                 queue.run();
-            } catch (RuntimeException | Error e) { // other groups need this thread
-                LOG.error("a queue of a Raft group failed", e);
+            } catch (RuntimeException | Error e) { // the worker must survive for other groups
+                LOG.error("unexpected exception in a Raft event queue", e);
             }
         }
 
-        /** Returns once it is woken, or has been idle for long: then {@link #woken} is false. */
-        private void rest() {
+        /**
+         * Parks until this worker is woken or its idle timeout expires. After a timeout, {@link
+         * #woken} is false.
+         */
+        private void awaitWork() {
             woken = false;
             IDLE.addFirst(this);
             if (!READY.isEmpty()) {
-                wake(); // it may have come before this one could be seen
+                wake(); // A task may have arrived before this worker was visible as idle.
             }
-            poll.poll(() -> woken || IDLE.peekFirst() != this); // only who is woken next
+            // Only the worker that will be woken next busy-polls.
+            poll.poll(() -> woken || IDLE.peekFirst() != this);
             long sinceNanos = System.nanoTime();
             while (!woken) {
-                long leftNanos = IDLE_NANOS - (System.nanoTime() - sinceNanos);
-                if (leftNanos > 0) {
-                    LockSupport.parkNanos(RaftScheduler.class, leftNanos);
+                long remainingNanos = IDLE_NANOS - (System.nanoTime() - sinceNanos);
+                if (remainingNanos > 0) {
+                    LockSupport.parkNanos(RaftScheduler.class, remainingNanos);
                 } else if (IDLE.remove(this)) {
                     return;
                 } else {
-                    Thread.onSpinWait(); // somebody is about to wake it
+                    Thread.onSpinWait(); // another thread is about to wake this worker
                 }
             }
         }
     }
 
-    /** Starts the thread that looks after those who are held up, unless it runs. */
-    private static void relieve() {
-        if (RELIEVING.compareAndSet(false, true)) {
+    /** Starts the watchdog thread unless it is already running. */
+    private static void startWatchdog() {
+        if (WATCHDOG_RUNNING.compareAndSet(false, true)) {
             try {
                 Thread.ofPlatform()
                         .daemon()
-                        .name("raft-queues-relief")
-                        .start(RaftScheduler::relieveAll);
-            } catch (OutOfMemoryError e) { // the next thread tries again
-                RELIEVING.set(false);
+                        .name("raft-watchdog")
+                        .start(RaftScheduler::runWatchdog);
+            } catch (OutOfMemoryError e) { // the next new worker retries
+                WATCHDOG_RUNNING.set(false);
             }
         }
     }
 
-    private static void relieveAll() {
+    private static void runWatchdog() {
         do {
-            while (!ALL.isEmpty()) {
-                LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(RELIEF_MILLIS));
-                for (Worker worker : ALL) {
-                    worker.giveAway();
+            while (!WORKERS.isEmpty()) {
+                LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(WATCHDOG_INTERVAL_MILLIS));
+                for (Worker worker : WORKERS) {
+                    worker.releaseLocalTasks();
                 }
                 if (!READY.isEmpty()) {
                     wake();
                 }
             }
-            RELIEVING.set(false);
-        } while (!ALL.isEmpty() && RELIEVING.compareAndSet(false, true)); // one came just now
+            WATCHDOG_RUNNING.set(false);
+            // Continue if a worker started while the watchdog was exiting.
+        } while (!WORKERS.isEmpty() && WATCHDOG_RUNNING.compareAndSet(false, true));
     }
 }

@@ -7,14 +7,15 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
 
 /**
- * Cuts the logs of a store's regions by what it has applied of them all. Their entries lie in the
- * same files, which are used again only while these are few: sixteen logs that are each cut by
- * their own length fill gigabytes of new files.
+ * Triggers log compaction based on the bytes applied by all regions of a store.
  *
- * <p>Only of regions that have no other replica. One that is away catches up from the log, and the
- * shorter that is, the sooner it needs the whole region.
+ * <p>The regions share log segments, and only a limited number of segments is recycled. If sixteen
+ * logs were each compacted by their own size, they would allocate gigabytes of new segments.
  *
- * <p>Thread-safe; never blocks.
+ * <p>Only regions with a single voter are compacted early. Other regions keep their logs so that an
+ * unavailable follower can catch up without a snapshot.
+ *
+ * <p>Thread-safe and non-blocking.
  */
 public final class LogCompactionScheduler {
     private final Map<RegionId, Region> regions = new ConcurrentHashMap<>();
@@ -30,10 +31,11 @@ public final class LogCompactionScheduler {
         regions.remove(region);
     }
 
-    /** Counts what any region has applied. */
+    /** Records the bytes that a region has applied. */
     void applied(long bytes) {
         long sum = appliedBytes.addAndGet(bytes);
-        if (sum % SnapshotManager.AFTER_BYTES >= bytes) { // it has passed no multiple of that
+        // the total did not cross a multiple of the threshold
+        if (sum % SnapshotManager.AFTER_BYTES >= bytes) {
             return;
         }
         for (Region region : regions.values()) {

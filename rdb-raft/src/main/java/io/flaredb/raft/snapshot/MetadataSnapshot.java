@@ -16,18 +16,21 @@ import java.util.Base64;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** A snapshot that is only a note: index, term and members; the library thinks of it as files. */
+/**
+ * Implements JRaft's snapshot reader and writer for snapshots that consist only of metadata: the
+ * index, term and configuration. The data stays in the storage engine, so the file lists are empty.
+ */
 final class MetadataSnapshot {
     private static final String SCHEME = "flaredb:";
 
     private MetadataSnapshot() {}
 
-    /** A snapshot, and the replica that can send what goes with it. */
+    /** A snapshot's metadata and the peer that can send its data. */
     record At(RaftPeer peer, SnapshotMeta meta) {
         static At fromUri(String uri) {
             String[] parts = uri.split(":", 3);
             if (parts.length != 3 || !uri.startsWith(SCHEME)) {
-                throw new IllegalArgumentException("no snapshot of ours: " + uri);
+                throw new IllegalArgumentException("invalid snapshot URI: " + uri);
             }
             return new At(
                     PeerIdCodec.peer(new PeerId(parts[1], 0)),
@@ -39,15 +42,15 @@ final class MetadataSnapshot {
         }
     }
 
-    static SnapshotMeta parse(byte[] noted) {
+    static SnapshotMeta parse(byte[] encoded) {
         try {
-            return SnapshotMeta.parseFrom(noted);
+            return SnapshotMeta.parseFrom(encoded);
         } catch (InvalidProtocolBufferException e) {
-            throw new DataCorruptionException("a region's snapshot is unreadable", e);
+            throw new DataCorruptionException("the region's snapshot metadata is corrupt", e);
         }
     }
 
-    /** One to start from. */
+    /** Reads the metadata of an existing snapshot. */
     static class Reader extends SnapshotReader {
         private final At at;
 
@@ -56,13 +59,13 @@ final class MetadataSnapshot {
         }
 
         @Override
-        public boolean init(Void nothing) {
+        public boolean init(Void unused) {
             return true;
         }
 
         @Override
         public void shutdown() {
-            // Nothing is held.
+            // There are no resources to release.
         }
 
         @Override
@@ -92,11 +95,11 @@ final class MetadataSnapshot {
 
         @Override
         public void close() {
-            // Nothing is held.
+            // There are no resources to release.
         }
     }
 
-    /** One about to be noted, once the records are flushed. */
+    /** Saves the metadata of a new snapshot after the applied data has been flushed. */
     static final class Writer extends SnapshotWriter {
         private final RaftLog log;
         private @Nullable SnapshotMeta meta;
@@ -106,13 +109,13 @@ final class MetadataSnapshot {
         }
 
         @Override
-        public boolean init(Void nothing) {
+        public boolean init(Void unused) {
             return true;
         }
 
         @Override
         public void shutdown() {
-            // Nothing is held.
+            // There are no resources to release.
         }
 
         @Override
@@ -135,7 +138,7 @@ final class MetadataSnapshot {
                 log.saveSnapshot(meta.toByteArray());
             } catch (RuntimeException e) {
                 setError(RaftError.EIO, "%s", String.valueOf(e.getMessage()));
-                throw new IOException(e); // of anything else the library would tell nobody
+                throw new IOException(e); // JRaft reports only IOException to the caller
             }
         }
 

@@ -1,25 +1,22 @@
 package io.flaredb.raft.snapshot;
 
-/**
- * Spreads bytes over time, for all who share it: each is told how long to wait before it sends the
- * next piece.
- */
+/** Limits the combined byte rate of all snapshot transfers. Thread-safe. */
 final class RateLimiter {
     private final double nanosPerByte;
-    private long freeAtNanos; // guarded by this
+    private long nextFreeNanos; // guarded by this
 
     RateLimiter(long bytesPerSecond, long nowNanos) {
         this.nanosPerByte = 1e9 / bytesPerSecond;
-        this.freeAtNanos = nowNanos;
+        this.nextFreeNanos = nowNanos;
     }
 
-    /** Books {@code bytes} and says how many nanoseconds from now they may be sent. */
+    /** Reserves {@code bytes} and returns the number of nanoseconds to wait before sending them. */
     synchronized long book(long bytes, long nowNanos) {
-        if (freeAtNanos - nowNanos < 0) {
-            freeAtNanos = nowNanos; // what was not used is lost: no bursts
+        if (nextFreeNanos - nowNanos < 0) {
+            nextFreeNanos = nowNanos; // unused capacity expires, which prevents bursts
         }
-        long wait = freeAtNanos - nowNanos;
-        freeAtNanos += (long) (bytes * nanosPerByte);
-        return wait;
+        long waitNanos = nextFreeNanos - nowNanos;
+        nextFreeNanos += (long) (bytes * nanosPerByte);
+        return waitNanos;
     }
 }

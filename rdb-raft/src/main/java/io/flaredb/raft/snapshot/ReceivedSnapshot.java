@@ -11,54 +11,60 @@ import java.nio.file.Path;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** A snapshot with the records that go with it, fetched from another replica and complete. */
+/** A snapshot that has been completely received from another replica and is ready to install. */
 final class ReceivedSnapshot extends MetadataSnapshot.Reader {
     private static final Logger LOG = LoggerFactory.getLogger(ReceivedSnapshot.class);
 
     private final MetadataSnapshot.At at;
-    private final SnapshotFiles tables;
-    private final byte[] description;
-    private final Path folder;
+    private final SnapshotFiles snapshotFiles;
+    private final byte[] metadata;
+    private final Path directory;
 
     ReceivedSnapshot(
-            MetadataSnapshot.At at, SnapshotFiles tables, byte[] description, Path folder) {
+            MetadataSnapshot.At at, SnapshotFiles snapshotFiles, byte[] metadata, Path directory) {
         super(at);
         this.at = at;
-        this.tables = tables;
-        this.description = description;
-        this.folder = folder;
+        this.snapshotFiles = snapshotFiles;
+        this.metadata = metadata;
+        this.directory = directory;
     }
 
     MetadataSnapshot.At at() {
         return at;
     }
 
-    /** Replaces the region's records. If it is cut short, the engine knows. */
+    /**
+     * Replaces the region's data. The storage engine detects an interrupted install after a
+     * restart.
+     */
     void install(ReplicaStorage replicas, RegionId region, StateMachine<?> machine) {
         replicas.install(
                 region,
                 machine.range(),
-                tables,
+                snapshotFiles,
                 at.meta().getLastIncludedIndex(),
                 at.meta().toByteArray(),
-                () -> machine.installed(description));
+                () -> machine.installed(metadata));
         LOG.info(
-                "region {}: installed from store {} at index {}",
+                "region {}: snapshot installed from store {} at index {}",
                 region,
                 Long.toUnsignedString(at.peer().storeId()),
-                Long.toUnsignedString(tables.appliedIndex()));
-        delete(folder);
+                Long.toUnsignedString(snapshotFiles.appliedIndex()));
+        delete(directory);
     }
 
-    /** Deletes a staging folder; what is left is deleted when the folder is used again. */
-    static void delete(Path folder) {
-        try (DirectoryStream<Path> files = Files.newDirectoryStream(folder)) {
+    /**
+     * Deletes a staging directory. If that fails, the remaining files are deleted when the
+     * directory is reused.
+     */
+    static void delete(Path directory) {
+        try (DirectoryStream<Path> files = Files.newDirectoryStream(directory)) {
             for (Path file : files) {
                 Files.delete(file);
             }
-            Files.delete(folder);
+            Files.delete(directory);
         } catch (IOException e) {
-            LOG.warn("staging folder {} could not be deleted: {}", folder, e.toString());
+            LOG.warn("failed to delete staging directory {}: {}", directory, e.toString());
         }
     }
 }

@@ -17,75 +17,78 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Fetches a region's records from another replica. Thread-safe. */
+/** Fetches snapshots of one region from other replicas. Thread-safe. */
 public final class SnapshotFetcher implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotFetcher.class);
 
-    /** The sender copies all records before it can tell how large they are. */
-    private static final long ASK_AGAIN_NANOS = TimeUnit.MINUTES.toNanos(1);
+    /**
+     * How long to reuse the size of a snapshot that did not fit. Requesting it again is expensive,
+     * because the sender must export all data to learn the size.
+     */
+    private static final long SIZE_CACHE_NANOS = TimeUnit.MINUTES.toNanos(1);
 
     private final RegionId region;
     private final RaftPeer self;
     private final RaftOptions options;
     private final ReplicaStorage replicas;
-    private final ConnectionPool links;
+    private final ConnectionPool connections;
 
     // Guarded by this.
-    private @Nullable SnapshotReceiver last; // of those that the library asked for
-    private long tooLargeBytes; // of records for which there was no room; 0: there was
-    private long tooLargeNanos; // when that was, of System.nanoTime
+    private @Nullable SnapshotReceiver lastReceiver; // the latest transfer requested by JRaft
+    private long tooLargeBytes; // The size of the last snapshot that did not fit on the disk, or 0.
+    private long tooLargeNanos; // System.nanoTime() at that rejection
 
     public SnapshotFetcher(
             RegionId region,
             RaftPeer self,
             RaftOptions options,
             ReplicaStorage replicas,
-            ConnectionPool links) {
+            ConnectionPool connections) {
         this.region = region;
         this.self = self;
         this.options = options;
         this.replicas = replicas;
-        this.links = links;
+        this.connections = connections;
     }
 
     RaftPeer self() {
         return self;
     }
 
-    /**
-     * Starts to fetch what goes with a snapshot, or goes on with what was cancelled a moment ago;
-     * never blocks.
-     */
-    synchronized SnapshotReceiver start(MetadataSnapshot.At wanted) {
-        SnapshotReceiver before = last;
-        if (before != null) {
-            if (before.resume(wanted)) {
-                return before;
+    /** Starts fetching a snapshot, or resumes a recently cancelled transfer. Never blocks. */
+    synchronized SnapshotReceiver start(MetadataSnapshot.At requested) {
+        SnapshotReceiver previous = lastReceiver;
+        if (previous != null) {
+            if (previous.resume(requested)) {
+                return previous;
             }
-            before.giveUp();
-            if (!before.hasEnded()) { // its files are where the next ones go
-                SnapshotReceiver refused = newReceiver(wanted.peer(), wanted.meta());
-                refused.onError(new IOException("another copy is being given up"));
-                return refused;
+            previous.giveUp();
+            if (!previous.hasEnded()) { // the previous transfer still uses the staging directory
+                SnapshotReceiver rejected = newReceiver(requested.peer(), requested.meta());
+                rejected.onError(
+                        new IOException("the previous snapshot transfer is still being aborted"));
+                return rejected;
             }
         }
         SnapshotReceiver next =
-                start(wanted.peer(), wanted.meta(), wanted.meta().getLastIncludedIndex());
-        last = next;
+                start(requested.peer(), requested.meta(), requested.meta().getLastIncludedIndex());
+        lastReceiver = next;
         return next;
     }
 
-    /** Starts to fetch what the replica has, with its own snapshot; never blocks. */
+    /**
+     * Starts fetching the peer's own latest snapshot, at {@code minIndex} or later. Never blocks.
+     */
     SnapshotReceiver startAny(RaftPeer from, long minIndex) {
         return start(from, null, minIndex);
     }
 
-    /** Ends what goes on, and waits for it. */
+    /** Aborts the current transfer and waits for it to end. */
     @Override
     public void close() {
         SnapshotReceiver running;
         synchronized (this) {
-            running = last;
+            running = lastReceiver;
         }
         if (running == null) {
             return;
@@ -93,19 +96,22 @@ public final class SnapshotFetcher implements AutoCloseable {
         running.giveUp();
         try {
             running.awaitEnd();
-        } catch (InterruptedException e) { // only files may be left, which nobody looks at
+        } catch (InterruptedException e) { // at most unused staging files remain
             Thread.currentThread().interrupt();
         }
     }
 
-    /** Refuses records for which there is no room; once that is known before any are sent. */
+    /**
+     * Rejects a snapshot that does not fit on the disk. The size is recorded so that the next
+     * attempt can fail before it contacts the sender.
+     */
     private void checkSpace(long bytes) {
         try {
             replicas.refuseUnlessRoomFor(bytes);
         } catch (NotWritableException e) {
             synchronized (this) {
                 if (bytes > 0) {
-                    LOG.warn("region {} is not copied to this store: {}", region, e.getMessage());
+                    LOG.warn("region {}: rejected a snapshot: {}", region, e.getMessage());
                     tooLargeBytes = bytes;
                     tooLargeNanos = System.nanoTime();
                 }
@@ -114,24 +120,25 @@ public final class SnapshotFetcher implements AutoCloseable {
         }
     }
 
-    private synchronized void refuseIfKnownToBeTooLarge() {
-        if (tooLargeBytes > 0 && System.nanoTime() - tooLargeNanos < ASK_AGAIN_NANOS) {
+    private synchronized void rejectIfKnownTooLarge() {
+        if (tooLargeBytes > 0 && System.nanoTime() - tooLargeNanos < SIZE_CACHE_NANOS) {
             replicas.refuseUnlessRoomFor(tooLargeBytes);
         }
         tooLargeBytes = 0;
     }
 
-    private SnapshotReceiver newReceiver(RaftPeer from, @Nullable SnapshotMeta exactly) {
+    private SnapshotReceiver newReceiver(RaftPeer from, @Nullable SnapshotMeta expectedMeta) {
         return new SnapshotReceiver(
-                from, exactly, () -> replicas.staging("in-" + self), this::checkSpace);
+                from, expectedMeta, () -> replicas.staging("in-" + self), this::checkSpace);
     }
 
-    private SnapshotReceiver start(RaftPeer from, @Nullable SnapshotMeta exactly, long minIndex) {
-        SnapshotReceiver receiver = newReceiver(from, exactly);
+    private SnapshotReceiver start(
+            RaftPeer from, @Nullable SnapshotMeta expectedMeta, long minIndex) {
+        SnapshotReceiver receiver = newReceiver(from, expectedMeta);
         try {
-            refuseIfKnownToBeTooLarge();
+            rejectIfKnownTooLarge();
             RaftGrpc.RaftStub stub =
-                    links.stub(from.storeId()).withExecutor(JRaftExecutors::execute);
+                    connections.stub(from.storeId()).withExecutor(JRaftExecutors::execute);
             stub.fetchRegion(
                     FetchRegionRequest.newBuilder()
                             .setClusterId(options.clusterId())

@@ -17,13 +17,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Brings a replica back whose installation of another's records was cut short by a crash: it has
- * neither the old records nor the new. It fetches them from whichever member answers, and only then
- * takes part in its group again; before, it neither votes nor answers, as if it were down.
+ * Recovers a replica whose snapshot install was interrupted by a crash, which leaves it with
+ * neither the old nor the new data. The recovery fetches a snapshot from any reachable member and
+ * then starts the replica. Until then the replica neither votes nor responds.
  *
- * <p>Its log and its vote are kept: what it has acknowledged stays acknowledged. Only once the
- * records are installed the library drops a log that they reach beyond: earlier, a replica whose
- * restoring is cut short would refuse the records of those who are not as far, for good.
+ * <p>The log and hard state are kept, so acknowledged entries are not lost. JRaft discards a log
+ * that the snapshot supersedes only after the install has finished. If the log were discarded
+ * earlier, another interruption would make the replica permanently reject snapshots from peers with
+ * a lower index.
  */
 public final class SnapshotInstallRecovery implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotInstallRecovery.class);
@@ -31,35 +32,37 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
 
     private final RegionId region;
     private final ReplicaStorage replicas;
-    private final SnapshotFetcher fetch;
+    private final SnapshotFetcher fetcher;
     private final StateMachine<?> machine;
-    private final Runnable then;
+    private final Runnable onRecovered;
     private final Consumer<Throwable> onFailure;
     private final CountDownLatch closing = new CountDownLatch(1);
     private final Thread thread;
-    private volatile @Nullable SnapshotReceiver receiving;
+    private volatile @Nullable SnapshotReceiver currentReceiver;
 
     /**
-     * @param machine knows members to ask besides those of the last snapshot
-     * @param then starts the replica
+     * Creates a recovery that has not been started.
+     *
+     * @param machine supplies peers to try in addition to those in the last snapshot
+     * @param onRecovered starts the replica after a successful recovery
      */
     public SnapshotInstallRecovery(
             RegionId region,
             ReplicaStorage replicas,
-            SnapshotFetcher fetch,
+            SnapshotFetcher fetcher,
             StateMachine<?> machine,
-            Runnable then,
+            Runnable onRecovered,
             Consumer<Throwable> onFailure) {
         this.region = region;
         this.replicas = replicas;
-        this.fetch = fetch;
+        this.fetcher = fetcher;
         this.machine = machine;
-        this.then = then;
+        this.onRecovered = onRecovered;
         this.onFailure = onFailure;
         this.thread =
                 Thread.ofPlatform()
                         .daemon()
-                        .name("raft-restore-" + region.value())
+                        .name("raft-snapshot-recovery-" + region.value())
                         .unstarted(this::run);
     }
 
@@ -67,11 +70,11 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
         thread.start();
     }
 
-    /** Gives up, unless it is done; waits for it in any case. */
+    /** Aborts the recovery if it is still running, and waits for its thread to exit. */
     @Override
     public void close() {
         closing.countDown();
-        SnapshotReceiver receiver = receiving;
+        SnapshotReceiver receiver = currentReceiver;
         if (receiver != null) {
             receiver.giveUp();
         }
@@ -80,7 +83,7 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
             try {
                 thread.join();
             } catch (InterruptedException e) {
-                interrupted = true; // it uses the engine
+                interrupted = true; // keep waiting: the thread uses the storage engine
             }
         }
         if (interrupted) {
@@ -90,34 +93,38 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
 
     private void run() {
         LOG.warn(
-                "region {} was being installed when this store stopped: fetching it again", region);
+                "region {}: a snapshot install was interrupted when this store"
+                        + " stopped; fetching a new snapshot",
+                region);
         try {
-            while (!restoredBySomebody()) {
+            while (!tryRestoreFromAnyPeer()) {
                 if (closing.await(RETRY_MILLIS, TimeUnit.MILLISECONDS)) {
                     return;
                 }
             }
-            then.run();
+            onRecovered.run();
         } catch (InterruptedException e) {
-            LOG.warn("interrupted; the region stays as it is until this store starts again");
+            LOG.warn(
+                    "snapshot recovery was interrupted; the replica stays offline"
+                            + " until this store restarts");
         } catch (RuntimeException | Error e) {
             onFailure.accept(e);
         }
     }
 
-    private boolean restoredBySomebody() throws InterruptedException {
+    private boolean tryRestoreFromAnyPeer() throws InterruptedException {
         Set<RaftPeer> members = members();
         if (members.isEmpty()) {
-            LOG.warn("region {} knows no other member to fetch its records from", region);
+            LOG.warn("region {}: no other member is known to fetch a snapshot from", region);
         }
         for (RaftPeer member : members) {
             if (closing.getCount() == 0) {
                 return false;
             }
-            SnapshotReceiver receiver = fetch.startAny(member, minIndex());
-            receiving = receiver;
+            SnapshotReceiver receiver = fetcher.startAny(member, minIndex());
+            currentReceiver = receiver;
             if (closing.getCount() == 0) {
-                receiver.giveUp(); // who closes may have looked too early
+                receiver.giveUp(); // close() may have missed this receiver
             }
             receiver.join();
             ReceivedSnapshot fetched = receiver.getReader();
@@ -125,27 +132,34 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
                 fetched.install(replicas, region, machine);
                 return true;
             }
-            LOG.info("region {} not from {}: {}", region, member, receiver.getErrorMsg());
+            LOG.info(
+                    "region {}: failed to fetch a snapshot from peer {}: {}",
+                    region,
+                    member,
+                    receiver.getErrorMsg());
         }
         return false;
     }
 
-    /** Records that reach this far fit the log as it is. */
+    /** Returns the lowest snapshot index that leaves no gap before the existing log. */
     private long minIndex() {
         RaftLog log = replicas.log(region);
-        byte[] noted = log.snapshot();
-        long known = noted == null ? 0 : MetadataSnapshot.parse(noted).getLastIncludedIndex();
-        return Math.max(known, log.firstIndex() - 1);
+        byte[] encodedMeta = log.snapshot();
+        long snapshotIndex =
+                encodedMeta == null
+                        ? 0
+                        : MetadataSnapshot.parse(encodedMeta).getLastIncludedIndex();
+        return Math.max(snapshotIndex, log.firstIndex() - 1);
     }
 
     private Set<RaftPeer> members() {
-        Set<RaftPeer> known = new LinkedHashSet<>(machine.lastMembers());
-        byte[] noted = replicas.log(region).snapshot();
-        if (noted != null) {
-            SnapshotMeta meta = MetadataSnapshot.parse(noted);
-            meta.getPeersList().forEach(name -> known.add(PeerIdCodec.parse(name)));
+        Set<RaftPeer> peers = new LinkedHashSet<>(machine.lastMembers());
+        byte[] encodedMeta = replicas.log(region).snapshot();
+        if (encodedMeta != null) {
+            SnapshotMeta meta = MetadataSnapshot.parse(encodedMeta);
+            meta.getPeersList().forEach(name -> peers.add(PeerIdCodec.parse(name)));
         }
-        known.remove(fetch.self());
-        return known;
+        peers.remove(fetcher.self());
+        return peers;
     }
 }

@@ -25,128 +25,149 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Snapshots of one region without copies: the records lie in the engine already, so saving one is
- * to flush them and to note index, term and members. Only a replica that needs one is sent records.
+ * Implements JRaft's {@link SnapshotStorage} for one region and decides when to compact its log.
+ *
+ * <p>The data is already in the storage engine, so taking a snapshot only flushes it and saves the
+ * index, term and configuration. Data is copied only when another replica requests a snapshot.
  */
 public final class SnapshotManager implements SnapshotStorage {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotManager.class);
 
-    /** Applied bytes after which the log is cut again, however few entries they are. */
+    /** The number of applied bytes that triggers log compaction regardless of the entry count. */
     static final long AFTER_BYTES = 64L << 20;
 
-    /** Applied bytes that are worth the two syncs of a cut. */
-    private static final long LEAST_BYTES = 1 << 20;
+    /** The minimum number of applied bytes that justifies the two fsyncs of an early compaction. */
+    private static final long MIN_EARLY_COMPACTION_BYTES = 1 << 20;
 
-    /** Waits a moment: regions that are cut at the same time then need one flush. */
-    private static final Executor FLUSH_SOON =
+    /** Delays flushes briefly, so that regions that compact at the same time share one flush. */
+    private static final Executor DELAYED_FLUSH =
             CompletableFuture.delayedExecutor(20, TimeUnit.MILLISECONDS, JRaftExecutors::flush);
 
-    /** As many times what is usual may the log become while a follower is sent the records. */
-    private static final int MOST_HELD = 64;
+    /**
+     * The multiple of the compaction threshold up to which the log may grow while followers hold
+     * it.
+     */
+    private static final int MAX_HELD_LOG_FACTOR = 64;
 
     private final RegionId region;
     private final RaftLog log;
     private final ReplicaStorage replicas;
     private final RaftOptions options;
-    private final SnapshotFetcher fetch;
-    private final LogCompactionScheduler jointCuts;
+    private final SnapshotFetcher fetcher;
+    private final LogCompactionScheduler compactionScheduler;
     private final Consumer<Throwable> onFatal;
     private final AtomicInteger installing = new AtomicInteger();
-    private Runnable saveSoon = () -> {};
+    private Runnable snapshotTask = () -> {};
 
     // Guarded by this.
-    private boolean asked;
-    private long entriesSince;
-    private long bytesSince;
+    private boolean snapshotRequested;
+    private long entriesSinceSnapshot;
+    private long bytesSinceSnapshot;
 
     /**
-     * @param onFatal told if what was noted of the last snapshot cannot be read
+     * Creates the snapshot storage of one region.
+     *
+     * @param onFatal called if the saved snapshot metadata cannot be read
      */
     public SnapshotManager(
             RegionId region,
             ReplicaStorage replicas,
             RaftOptions options,
-            SnapshotFetcher fetch,
-            LogCompactionScheduler jointCuts,
+            SnapshotFetcher fetcher,
+            LogCompactionScheduler compactionScheduler,
             Consumer<Throwable> onFatal) {
         this.region = region;
         this.log = replicas.log(region);
         this.replicas = replicas;
         this.options = options;
-        this.fetch = fetch;
-        this.jointCuts = jointCuts;
+        this.fetcher = fetcher;
+        this.compactionScheduler = compactionScheduler;
         this.onFatal = onFatal;
     }
 
     /**
-     * @param save asks the library for a snapshot and calls {@link #saved} in the end
+     * Sets the task that takes a snapshot when one is due.
+     *
+     * @param save requests a snapshot from JRaft and calls {@link #saved} when it has finished
      */
     public void whenDue(Runnable save) {
-        saveSoon = save;
+        snapshotTask = save;
     }
 
-    /** How many followers need the log as it is: they are being copied, or are too busy for it. */
+    /**
+     * Returns the number of holds that delay log compaction. The transport takes a hold for a
+     * follower that is installing a snapshot or is too busy to accept entries.
+     */
     public AtomicInteger installing() {
         return installing;
     }
 
-    /** Counts what was applied and asks for a snapshot when enough has come together. */
+    /** Records applied entries and requests a snapshot when a threshold is reached. */
     public void applied(int entries, long bytes) {
         synchronized (this) {
-            entriesSince += entries;
-            bytesSince += bytes;
-            if (isSince(1)) {
-                cut();
+            entriesSinceSnapshot += entries;
+            bytesSinceSnapshot += bytes;
+            if (exceedsThreshold(1)) {
+                requestSnapshot();
             }
         }
-        jointCuts.applied(bytes);
+        compactionScheduler.applied(bytes);
     }
 
-    /** Asks for a snapshot before it is due, unless next to nothing was applied since the last. */
+    /** Requests a snapshot before it is due, unless very little was applied since the last one. */
     synchronized void cutEarly() {
-        if (bytesSince >= LEAST_BYTES) {
-            cut();
+        if (bytesSinceSnapshot >= MIN_EARLY_COMPACTION_BYTES) {
+            requestSnapshot();
         }
     }
 
     /**
-     * Not while a follower is being sent the records, unless much more than usual has come together
-     * or the disk is short: the log would be cut behind what it is sent, so that it would need all
-     * of it again, and under load for ever.
+     * Requests a snapshot unless a follower holds the log. Compacting past a snapshot in transfer
+     * would force another transfer, and under load the follower would never catch up. Holds are
+     * ignored if the log is far above its threshold or disk space is low.
      */
-    private void cut() {
-        if (!asked && (installing.get() == 0 || isSince(MOST_HELD) || !replicas.hasAmpleSpace())) {
-            asked = true;
-            entriesSince = 0;
-            bytesSince = 0;
-            // Not from here: the library would wait for this very thread.
-            JRaftExecutors.execute(saveSoon);
+    private void requestSnapshot() {
+        if (!snapshotRequested
+                && (installing.get() == 0
+                        || exceedsThreshold(MAX_HELD_LOG_FACTOR)
+                        || !replicas.hasAmpleSpace())) {
+            snapshotRequested = true;
+            entriesSinceSnapshot = 0;
+            bytesSinceSnapshot = 0;
+            // Use another thread, because JRaft would wait for the apply thread.
+            JRaftExecutors.execute(snapshotTask);
         }
     }
 
-    private boolean isSince(int times) {
-        return entriesSince / times >= options.snapshotAfterEntries()
-                || bytesSince / times >= AFTER_BYTES;
+    private boolean exceedsThreshold(int factor) {
+        return entriesSinceSnapshot / factor >= options.snapshotAfterEntries()
+                || bytesSinceSnapshot / factor >= AFTER_BYTES;
     }
 
     public synchronized void saved() {
-        asked = false;
+        snapshotRequested = false;
     }
 
-    /** Makes everything up to {@code index} durable, then lets the library note it. */
+    /**
+     * Flushes the data up to {@code index}, then runs {@code done} so that JRaft saves the snapshot
+     * metadata.
+     */
     public void save(long index, Closure done) {
-        FLUSH_SOON.execute(() -> done.run(flushed(index)));
+        DELAYED_FLUSH.execute(() -> done.run(flush(index)));
     }
 
-    private Status flushed(long index) {
+    private Status flush(long index) {
         try {
             replicas.flush(region, index);
             return Status.OK();
         } catch (RuntimeException e) {
-            LOG.error("records of region {} could not be flushed: {}", region, e.getMessage());
+            LOG.error("region {}: failed to flush applied data: {}", region, e.getMessage());
             return new Status(RaftError.EIO, "%s", String.valueOf(e.getMessage()));
-        } catch (Error e) { // the program that this is part of has no memory just now, say
-            LOG.warn("records of region {} will be flushed later", region, e);
+        } catch (Error e) { // For example, the embedding application is temporarily out of memory.
+            LOG.warn(
+                    "region {}: failed to flush applied data; the next snapshot will retry",
+                    region,
+                    e);
             return new Status(RaftError.EINTERNAL, "%s", String.valueOf(e));
         }
     }
@@ -155,17 +176,17 @@ public final class SnapshotManager implements SnapshotStorage {
         if (reader instanceof ReceivedSnapshot fetched) {
             fetched.install(replicas, region, machine);
         }
-        // Else it is this replica's own, and the records are where they were.
+        // A local snapshot needs no loading: its data is already in the storage engine.
     }
 
     @Override
-    public boolean init(Void nothing) {
+    public boolean init(Void unused) {
         return true;
     }
 
     @Override
     public void shutdown() {
-        // Nothing is held.
+        // There are no resources to release.
     }
 
     @Override
@@ -181,12 +202,14 @@ public final class SnapshotManager implements SnapshotStorage {
     @Override
     public @Nullable SnapshotReader open() {
         try {
-            byte[] noted = log.snapshot();
-            return noted == null
+            byte[] encodedMeta = log.snapshot();
+            return encodedMeta == null
                     ? null
                     : new MetadataSnapshot.Reader(
-                            new MetadataSnapshot.At(fetch.self(), MetadataSnapshot.parse(noted)));
-        } catch (RuntimeException e) { // the library drops it, and the follower in need of it
+                            new MetadataSnapshot.At(
+                                    fetcher.self(), MetadataSnapshot.parse(encodedMeta)));
+            // JRaft would ignore the exception and abandon the follower that needs the snapshot.
+        } catch (RuntimeException e) {
             onFatal.accept(e);
             throw e;
         }
@@ -194,16 +217,16 @@ public final class SnapshotManager implements SnapshotStorage {
 
     @Override
     public SnapshotReader copyFrom(String uri, SnapshotCopierOptions copierOptions) {
-        throw new UnsupportedOperationException("snapshots are fetched in the background");
+        throw new UnsupportedOperationException("synchronous snapshot copying is not supported");
     }
 
     @Override
     public SnapshotCopier startToCopyFrom(String uri, SnapshotCopierOptions copierOptions) {
-        return fetch.start(MetadataSnapshot.At.fromUri(uri));
+        return fetcher.start(MetadataSnapshot.At.fromUri(uri));
     }
 
     @Override
     public void setSnapshotThrottle(SnapshotThrottle throttle) {
-        throw new UnsupportedOperationException("the sender throttles");
+        throw new UnsupportedOperationException("snapshots are rate-limited by the sender");
     }
 }

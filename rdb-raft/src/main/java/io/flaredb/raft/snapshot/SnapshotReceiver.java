@@ -32,16 +32,16 @@ import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Writes a region's records to table files as they come in. Nothing of the replica is touched until
- * all is there; whatever goes wrong before leaves it as it was.
+ * Receives a snapshot and writes it to SST files in a staging directory. The replica is not
+ * modified until the transfer is complete, so a failed transfer leaves it unchanged.
  *
- * <p>The library cancels a copy whenever the replica has not heard of its leader for an election
- * timeout, for which a pause is enough, and asks for it again at once. So the transfer goes on for
- * a while after that, and is {@link #resume resumed} with all it has got.
+ * <p>JRaft cancels a transfer whenever the replica misses heartbeats for an election timeout, which
+ * a pause can cause, and then requests it again. A cancelled transfer therefore continues for a
+ * grace period and can be {@link #resume resumed} without losing progress.
  */
 final class SnapshotReceiver extends SnapshotCopier
         implements ClientResponseObserver<FetchRegionRequest, FetchRegionResponse> {
-    private static final long KEPT_SECONDS = 30;
+    private static final long RESUME_GRACE_SECONDS = 30;
 
     private final Supplier<Path> staging;
     private final LongConsumer checkSpace;
@@ -49,75 +49,79 @@ final class SnapshotReceiver extends SnapshotCopier
 
     // Guarded by this.
     private final RaftPeer from;
-    private @Nullable SnapshotMeta wanted;
-    private int cancelled; // times
-    private boolean isWanted = true;
-    private boolean givenUp; // nobody can resume it
+    private @Nullable SnapshotMeta expectedMeta;
+    private int cancelCount;
+    private boolean requested = true;
+    private boolean aborted; // cannot be resumed
     private boolean ended;
-    private long appliedIndex; // of the records that come; 0: not known yet
+    private long appliedIndex; // of the incoming data; 0 until the header arrives
 
-    // The stream's callbacks come one after the other; all is there once it has ended.
+    // Accessed by the stream's callbacks, which are serialized, and by other threads only after the
+    // stream has ended.
     private final Map<TableKind, List<Path>> files = new EnumMap<>(TableKind.class);
     private final CRC32C crc = new CRC32C();
-    private @Nullable Path folder;
+    private @Nullable Path directory;
     private @Nullable RegionHeader header;
     private @Nullable RegionTrailer trailer;
-    private @Nullable FileChannel open;
+    private @Nullable FileChannel currentFile;
     private long bytes;
 
     /**
-     * @param wanted the snapshot that was announced; null: whatever the sender noted last
-     * @param checkSpace throws if the disk has no room for so many bytes, or little space left
+     * Creates a receiver for one transfer.
+     *
+     * @param expectedMeta the snapshot that the leader announced, or null to accept the sender's
+     *     latest
+     * @param checkSpace throws if the given number of bytes does not fit or disk space is low
      */
     SnapshotReceiver(
             RaftPeer from,
-            @Nullable SnapshotMeta wanted,
+            @Nullable SnapshotMeta expectedMeta,
             Supplier<Path> staging,
             LongConsumer checkSpace) {
         this.from = from;
-        this.wanted = wanted;
+        this.expectedMeta = expectedMeta;
         this.staging = staging;
         this.checkSpace = checkSpace;
     }
 
     @Override
-    public void beforeStart(ClientCallStreamObserver<FetchRegionRequest> starting) {
-        call = starting;
+    public void beforeStart(ClientCallStreamObserver<FetchRegionRequest> stream) {
+        call = stream;
     }
 
     @Override
     public void onNext(FetchRegionResponse response) {
         try {
             switch (response.getPartCase()) {
-                case HEADER -> begin(response.getHeader());
+                case HEADER -> onHeader(response.getHeader());
                 case CHUNK -> write(response.getChunk());
                 case TRAILER -> trailer = response.getTrailer();
-                case PART_NOT_SET -> throw new IOException("an empty message");
+                case PART_NOT_SET -> throw new IOException("received an empty snapshot message");
             }
         } catch (IOException | RuntimeException e) {
-            stop("what came could not be kept: " + e.getMessage(), e);
+            cancelCall("failed to store the snapshot: " + e.getMessage(), e);
         }
     }
 
-    private void begin(RegionHeader first) {
-        checkSpace.accept(first.getSizeBytes());
-        folder = staging.get();
-        header = first;
+    private void onHeader(RegionHeader received) {
+        checkSpace.accept(received.getSizeBytes());
+        directory = staging.get();
+        header = received;
         synchronized (this) {
-            appliedIndex = first.getAppliedIndex();
+            appliedIndex = received.getAppliedIndex();
         }
     }
 
-    private void stop(String why, @Nullable Throwable cause) {
+    private void cancelCall(String reason, @Nullable Throwable cause) {
         ClientCallStreamObserver<FetchRegionRequest> running = call;
         if (running != null) {
-            running.cancel(why, cause);
+            running.cancel(reason, cause);
         }
     }
 
     @Override
     public void onError(Throwable cause) {
-        give(String.valueOf(cause.getMessage()));
+        fail(String.valueOf(cause.getMessage()));
     }
 
     @Override
@@ -125,152 +129,156 @@ final class SnapshotReceiver extends SnapshotCopier
         try {
             complete();
         } catch (IOException | RuntimeException e) {
-            give(e.toString());
+            fail(e.toString());
         }
     }
 
     private void complete() throws IOException {
         RegionTrailer end = trailer;
         if (header == null || end == null) {
-            give("the transfer was cut short");
+            fail("the snapshot transfer ended prematurely");
             return;
         }
         if (end.getSizeBytes() != bytes || end.getCrc32C() != (int) crc.getValue()) {
-            give("what came is not what was sent");
+            fail("the snapshot's size or checksum does not match its trailer");
             return;
         }
         closeFile();
         synchronized (this) {
-            if (!givenUp) {
+            if (!aborted) {
                 ended = true;
                 notifyAll();
                 return;
             }
         }
-        give("it is not wanted any more");
+        fail("the snapshot transfer was aborted");
     }
 
     @Override
     public void start() {
-        // It has started when it was made.
+        // The transfer starts when the fetcher sends the request.
     }
 
     @Override
     public void cancel() {
-        int times;
+        int generation;
         synchronized (this) {
-            isWanted = false;
-            times = ++cancelled;
+            requested = false;
+            generation = ++cancelCount;
             setError(RaftError.EINTERNAL, "cancelled");
             notifyAll();
         }
-        CompletableFuture.delayedExecutor(KEPT_SECONDS, TimeUnit.SECONDS)
-                .execute(() -> giveUpIfStill(times));
+        CompletableFuture.delayedExecutor(RESUME_GRACE_SECONDS, TimeUnit.SECONDS)
+                .execute(() -> abortUnlessResumed(generation));
     }
 
-    private synchronized void giveUpIfStill(int times) {
-        if (!isWanted && cancelled == times) {
+    private synchronized void abortUnlessResumed(int generation) {
+        if (!requested && cancelCount == generation) {
             giveUp();
         }
     }
 
-    /** Ends it for good. */
+    /** Aborts the transfer permanently. */
     synchronized void giveUp() {
-        Path complete = folder;
-        if (ended && !isWanted && !givenUp && complete != null) {
-            ReceivedSnapshot.delete(complete);
+        Path stagingDirectory = directory;
+        if (ended && !requested && !aborted && stagingDirectory != null) {
+            ReceivedSnapshot.delete(stagingDirectory);
         }
-        givenUp = true;
-        stop("the snapshot is not wanted any more", null);
+        aborted = true;
+        cancelCall("the snapshot transfer was aborted", null);
     }
 
     /**
-     * Goes on for a snapshot, if it is the same sender's and what comes reaches that far.
+     * Resumes a cancelled transfer if it is from the same sender and its data covers the announced
+     * snapshot.
      *
-     * @return false: another transfer is needed
+     * @return false if a new transfer is required
      */
     synchronized boolean resume(MetadataSnapshot.At announced) {
-        boolean reaches =
+        boolean covers =
                 appliedIndex == 0
-                        ? announced.meta().equals(wanted)
+                        ? announced.meta().equals(expectedMeta)
                         : Long.compareUnsigned(
                                         appliedIndex, announced.meta().getLastIncludedIndex())
                                 >= 0;
-        if (isWanted || givenUp || !reaches || !announced.peer().equals(from)) {
+        if (requested || aborted || !covers || !announced.peer().equals(from)) {
             return false;
         }
-        wanted = announced.meta();
-        isWanted = true;
-        reset(); // of the error that it was cancelled with
+        expectedMeta = announced.meta();
+        requested = true;
+        reset(); // clears the cancellation error
         return true;
     }
 
-    /** Whether no more comes, and its files are in nobody's way. */
+    /** Returns whether the stream has ended, so that the staging directory can be reused. */
     synchronized boolean hasEnded() {
         return ended;
     }
 
     @Override
     public synchronized void join() throws InterruptedException {
-        while (isWanted && !ended) {
+        while (requested && !ended) {
             wait();
         }
     }
 
-    /** Waits until no more comes. */
+    /** Waits until the stream has ended. */
     synchronized void awaitEnd() throws InterruptedException {
         while (!ended) {
             wait();
         }
     }
 
-    /** Null unless everything is there. */
+    /** Returns the snapshot, or null unless the transfer has completed successfully. */
     @Override
     public @Nullable ReceivedSnapshot getReader() {
-        RegionHeader begin;
+        RegionHeader receivedHeader;
         SnapshotMeta meta;
         synchronized (this) {
-            if (!ended || !isWanted || !isOk()) {
+            if (!ended || !requested || !isOk()) {
                 return null;
             }
-            begin = Objects.requireNonNull(header);
-            meta = wanted;
+            receivedHeader = Objects.requireNonNull(header);
+            meta = expectedMeta;
         }
-        byte[] noted = begin.getSnapshot().toByteArray();
+        byte[] encodedMeta = receivedHeader.getSnapshot().toByteArray();
         return new ReceivedSnapshot(
-                new MetadataSnapshot.At(from, meta == null ? MetadataSnapshot.parse(noted) : meta),
+                new MetadataSnapshot.At(
+                        from, meta == null ? MetadataSnapshot.parse(encodedMeta) : meta),
                 new SnapshotFiles(
-                        begin.getAppliedIndex(),
-                        begin.getVersionFloor(),
+                        receivedHeader.getAppliedIndex(),
+                        receivedHeader.getVersionFloor(),
                         files.getOrDefault(TableKind.TABLE_KIND_RAW, List.of()),
                         files.getOrDefault(TableKind.TABLE_KIND_CAS, List.of()),
                         files.getOrDefault(TableKind.TABLE_KIND_REQUESTS, List.of())),
-                begin.getDescription().toByteArray(),
-                Objects.requireNonNull(folder));
+                receivedHeader.getDescription().toByteArray(),
+                Objects.requireNonNull(directory));
     }
 
     @Override
     public void close() {
-        // What is complete is the reader's.
+        // The files of a completed transfer belong to the ReceivedSnapshot.
     }
 
     private void write(RegionChunk chunk) throws IOException {
-        Path into = folder;
-        if (into == null || chunk.getKind() == TableKind.UNRECOGNIZED) {
-            throw new IOException("records before their header, or of an unknown kind");
+        Path stagingDirectory = directory;
+        if (stagingDirectory == null || chunk.getKind() == TableKind.UNRECOGNIZED) {
+            throw new IOException(
+                    "received a snapshot chunk before the header or with an unknown kind");
         }
         checkSpace.accept(0);
-        List<Path> known = files.computeIfAbsent(chunk.getKind(), kind -> new ArrayList<>());
-        FileChannel file = open;
-        if (chunk.getFile() == known.size()) {
+        List<Path> filesOfKind = files.computeIfAbsent(chunk.getKind(), kind -> new ArrayList<>());
+        FileChannel file = currentFile;
+        if (chunk.getFile() == filesOfKind.size()) {
             closeFile();
-            Path next = into.resolve(chunk.getKind() + "-" + known.size() + ".table");
-            known.add(next);
+            Path next =
+                    stagingDirectory.resolve(chunk.getKind() + "-" + filesOfKind.size() + ".table");
+            filesOfKind.add(next);
             file = FileChannel.open(next, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE);
-            open = file;
+            currentFile = file;
         }
-        if (file == null || chunk.getFile() != known.size() - 1) {
-            throw new IOException("a file is missing");
+        if (file == null || chunk.getFile() != filesOfKind.size() - 1) {
+            throw new IOException("received a snapshot chunk out of file order");
         }
         ByteBuffer data = chunk.getData().asReadOnlyByteBuffer();
         bytes += data.remaining();
@@ -282,30 +290,31 @@ final class SnapshotReceiver extends SnapshotCopier
     }
 
     private void closeFile() throws IOException {
-        FileChannel file = open;
-        open = null;
+        FileChannel file = currentFile;
+        currentFile = null;
         if (file != null) {
-            file.force(true); // the engine takes the file over as it is
+            file.force(true); // the storage engine ingests the file without syncing it
             file.close();
         }
     }
 
-    private void give(String problem) {
-        String told = problem;
+    private void fail(String problem) {
+        String message = problem;
         try {
             closeFile();
-            Path partly = folder;
-            if (partly != null) {
-                ReceivedSnapshot.delete(partly);
+            Path stagingDirectory = directory;
+            if (stagingDirectory != null) {
+                ReceivedSnapshot.delete(stagingDirectory);
             }
         } catch (IOException e) {
-            told = problem + "; " + e;
+            message = problem + "; " + e;
         } finally {
-            synchronized (this) { // in any case: whoever waits has no limit of its own
-                // Not as an I/O error: that would end the replica, which has lost nothing. And
-                // the library takes the text for a format; should that fail, it never copies again.
-                setError(RaftError.EINTERNAL, "%s", told.replace("%", "%%"));
-                givenUp = true;
+            // Always wake the waiters, because they have no timeout. Do not report EIO, which would
+            // stop an intact replica. Escape the message: JRaft uses it as a format string, and
+            // never requests another snapshot if formatting fails.
+            synchronized (this) {
+                setError(RaftError.EINTERNAL, "%s", message.replace("%", "%%"));
+                aborted = true;
                 ended = true;
                 notifyAll();
             }

@@ -40,47 +40,54 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Sends regions' records to replicas that start anew: first copied to table files, so that the
- * engine need not keep the past for as long as the throttled transfer takes.
+ * Sends snapshots to replicas that cannot catch up from the log.
+ *
+ * <p>The region is first exported to SST files, so the storage engine does not have to retain old
+ * versions during the rate-limited transfer.
  */
 public final class SnapshotSender implements SnapshotSource, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotSender.class);
 
     private static final int CHUNK_BYTES = 256 * 1024;
     private static final int THREADS = 2;
-    private static final int MAX_WAITING = 256;
+    private static final int MAX_QUEUED_REQUESTS = 256;
     private static final long IDLE_SECONDS = 30;
-    private static final long SNAPSHOT_SECONDS = 30;
+    private static final long SNAPSHOT_TIMEOUT_SECONDS = 30;
 
-    /** Longest time in which a receiver may take nothing; it would hold up all others. */
-    private static final Duration STALL_LIMIT = Duration.ofSeconds(30);
+    /**
+     * The maximum time for which a receiver may accept no data. A stalled transfer occupies one of
+     * the few sender threads.
+     */
+    private static final Duration STALL_TIMEOUT = Duration.ofSeconds(30);
 
     private final RaftOptions options;
     private final ReplicaStorage replicas;
     private final Groups groups;
     private final Consumer<Throwable> onFatal;
-    private final Duration stallLimit;
-    private final RateLimiter throttle;
+    private final Duration stallTimeout;
+    private final RateLimiter rateLimiter;
     private final AtomicLong exports = new AtomicLong();
-    private final LogRateLimiter failures = new LogRateLimiter();
+    private final LogRateLimiter failureLogLimiter = new LogRateLimiter();
     private final ThreadPoolExecutor threads;
     private volatile boolean closing;
 
-    /** The groups of a store. */
+    /** Looks up the replicas running on this store. */
     public interface Groups {
-        /** Null: there is none, or its replica here is another. */
+        /** Returns the region's replica, or null if there is none or it has a different peer ID. */
         @Nullable ExportableReplica find(RegionId region, RaftPeer self);
     }
 
     /**
-     * @param onFatal told of damaged records
+     * Creates a sender.
+     *
+     * @param onFatal called when corrupt data is detected during an export
      */
     public SnapshotSender(
             RaftOptions options,
             ReplicaStorage replicas,
             Groups groups,
             Consumer<Throwable> onFatal) {
-        this(options, replicas, groups, onFatal, STALL_LIMIT);
+        this(options, replicas, groups, onFatal, STALL_TIMEOUT);
     }
 
     SnapshotSender(
@@ -88,45 +95,47 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             ReplicaStorage replicas,
             Groups groups,
             Consumer<Throwable> onFatal,
-            Duration stallLimit) {
+            Duration stallTimeout) {
         this.options = options;
         this.replicas = replicas;
         this.groups = groups;
         this.onFatal = onFatal;
-        this.stallLimit = stallLimit;
-        this.throttle = new RateLimiter(options.sendBytesPerSecond(), System.nanoTime());
+        this.stallTimeout = stallTimeout;
+        this.rateLimiter = new RateLimiter(options.sendBytesPerSecond(), System.nanoTime());
         this.threads =
                 new ThreadPoolExecutor(
                         THREADS,
                         THREADS,
                         IDLE_SECONDS,
                         TimeUnit.SECONDS,
-                        new LinkedBlockingQueue<>(MAX_WAITING),
-                        Thread.ofPlatform().daemon().name("raft-send-", 1).factory());
+                        new LinkedBlockingQueue<>(MAX_QUEUED_REQUESTS),
+                        Thread.ofPlatform().daemon().name("raft-snapshot-send-", 1).factory());
         threads.allowCoreThreadTimeOut(true);
     }
 
     @Override
     public void send(
-            FetchRegionRequest request, ServerCallStreamObserver<FetchRegionResponse> answers) {
-        Semaphore changed = new Semaphore(0);
-        answers.setOnReadyHandler(changed::release);
-        answers.setOnCancelHandler(changed::release);
+            FetchRegionRequest request, ServerCallStreamObserver<FetchRegionResponse> responses) {
+        Semaphore streamEvents = new Semaphore(0);
+        responses.setOnReadyHandler(streamEvents::release);
+        responses.setOnCancelHandler(streamEvents::release);
         try {
-            threads.execute(() -> answer(request, new Receiver(answers, changed)));
+            threads.execute(() -> serve(request, new Transfer(responses, streamEvents)));
         } catch (RejectedExecutionException e) {
-            answers.onError(
-                    Status.UNAVAILABLE.withDescription("too many are waiting").asException());
+            responses.onError(
+                    Status.UNAVAILABLE
+                            .withDescription("too many snapshot requests are queued")
+                            .asException());
         }
     }
 
-    /** Cuts off what is being sent. */
+    /** Aborts all transfers and waits for the sender threads to exit. */
     @Override
     public void close() {
         closing = true;
         threads.shutdownNow();
         boolean interrupted = false;
-        while (!threads.isTerminated()) { // they use the engine
+        while (!threads.isTerminated()) { // the threads use the storage engine
             try {
                 threads.awaitTermination(1, TimeUnit.SECONDS);
             } catch (InterruptedException e) {
@@ -138,71 +147,79 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
         }
     }
 
-    /** Whatever goes wrong, the receiver is told: nothing else would end its waiting. */
-    private void answer(FetchRegionRequest request, Receiver receiver) {
+    /** Sends a snapshot and reports every failure to the receiver, which has no timeout. */
+    private void serve(FetchRegionRequest request, Transfer transfer) {
         try {
-            send(request, receiver);
+            send(request, transfer);
         } catch (InterruptedException e) {
-            receiver.fail(Status.UNAVAILABLE.withDescription("this store is stopping"));
-        } catch (DataCorruptionException e) { // it must not go on leading with it
-            receiver.fail(Status.DATA_LOSS.withDescription(e.getMessage()));
+            transfer.fail(Status.UNAVAILABLE.withDescription("this store is stopping"));
+            // this store must not remain a leader with corrupt data
+        } catch (DataCorruptionException e) {
+            transfer.fail(Status.DATA_LOSS.withDescription(e.getMessage()));
             onFatal.accept(e);
         } catch (IOException | RuntimeException | Error e) {
-            if (failures.isDue()) { // it is asked for again at once
-                LOG.warn("region {} could not be sent: {}", request.getRegionId(), e.toString());
+            if (failureLogLimiter.isDue()) { // the receiver retries immediately
+                LOG.warn(
+                        "region {}: failed to send a snapshot: {}",
+                        request.getRegionId(),
+                        e.toString());
             }
-            receiver.fail(Status.UNAVAILABLE.withDescription(e.toString()));
+            transfer.fail(Status.UNAVAILABLE.withDescription(e.toString()));
         }
     }
 
-    private void send(FetchRegionRequest request, Receiver receiver)
+    private void send(FetchRegionRequest request, Transfer transfer)
             throws IOException, InterruptedException {
         RegionId region = new RegionId(request.getRegionId());
         RaftPeer self = new RaftPeer(options.storeId(), request.getPeerId());
         ExportableReplica group =
                 request.getClusterId() == options.clusterId() ? groups.find(region, self) : null;
         if (group == null) {
-            receiver.fail(Status.NOT_FOUND.withDescription("no such replica here"));
+            transfer.fail(Status.NOT_FOUND.withDescription("the replica is not on this store"));
             return;
         }
-        byte[] noted = noted(group, request.getMinIndex());
-        if (noted == null) {
-            receiver.fail(Status.FAILED_PRECONDITION.withDescription("not that far yet"));
+        byte[] encodedMeta = findOrTakeSnapshot(group, request.getMinIndex());
+        if (encodedMeta == null) {
+            transfer.fail(
+                    Status.FAILED_PRECONDITION.withDescription(
+                            "the replica has no snapshot at or after the requested index yet"));
             return;
         }
-        Path folder = replicas.staging("out-" + exports.incrementAndGet());
+        Path directory = replicas.staging("out-" + exports.incrementAndGet());
         try {
-            SnapshotFiles tables =
-                    replicas.export(region, group.machine().range(), folder, receiver::isGone);
-            if (groups.find(region, self) != group) { // else its records were all there
-                receiver.fail(Status.NOT_FOUND.withDescription("the replica was removed"));
+            SnapshotFiles snapshotFiles =
+                    replicas.export(
+                            region, group.machine().range(), directory, transfer::isAborted);
+            // If the replica was removed during the export, the files may be incomplete.
+            if (groups.find(region, self) != group) {
+                transfer.fail(Status.NOT_FOUND.withDescription("the replica was removed"));
                 return;
             }
-            receiver.send(
+            transfer.send(
                     FetchRegionResponse.newBuilder()
                             .setHeader(
                                     RegionHeader.newBuilder()
-                                            .setAppliedIndex(tables.appliedIndex())
-                                            .setVersionFloor(tables.versionFloor())
-                                            .setSizeBytes(sizeBytes(folder))
-                                            .setSnapshot(ByteString.copyFrom(noted))
+                                            .setAppliedIndex(snapshotFiles.appliedIndex())
+                                            .setVersionFloor(snapshotFiles.versionFloor())
+                                            .setSizeBytes(sizeBytes(directory))
+                                            .setSnapshot(ByteString.copyFrom(encodedMeta))
                                             .setDescription(
                                                     ByteString.copyFrom(
                                                             group.machine().describe())))
                             .build());
-            receiver.sendFiles(TableKind.TABLE_KIND_RAW, tables.raw());
+            transfer.sendFiles(TableKind.TABLE_KIND_RAW, snapshotFiles.raw());
             FailPoint.HALF_SENT.reached();
-            receiver.sendFiles(TableKind.TABLE_KIND_CAS, tables.cas());
-            receiver.sendFiles(TableKind.TABLE_KIND_REQUESTS, tables.requests());
-            receiver.finish();
+            transfer.sendFiles(TableKind.TABLE_KIND_CAS, snapshotFiles.cas());
+            transfer.sendFiles(TableKind.TABLE_KIND_REQUESTS, snapshotFiles.requests());
+            transfer.finish();
         } finally {
-            ReceivedSnapshot.delete(folder);
+            ReceivedSnapshot.delete(directory);
         }
     }
 
-    private static long sizeBytes(Path folder) throws IOException {
+    private static long sizeBytes(Path directory) throws IOException {
         long bytes = 0;
-        try (DirectoryStream<Path> files = Files.newDirectoryStream(folder)) {
+        try (DirectoryStream<Path> files = Files.newDirectoryStream(directory)) {
             for (Path file : files) {
                 bytes += Files.size(file);
             }
@@ -210,53 +227,59 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
         return bytes;
     }
 
-    /** A snapshot from {@code minIndex} or later, made now if need be; null: not that far. */
-    private byte @Nullable [] noted(ExportableReplica group, long minIndex) {
-        byte[] noted = replicas.log(group.region()).snapshot();
-        if (noted != null && indexOf(noted) >= minIndex) {
-            return noted;
+    /**
+     * Returns the metadata of a snapshot at {@code minIndex} or later, taking a new snapshot if
+     * necessary. Returns null if the replica has not reached that index.
+     */
+    private byte @Nullable [] findOrTakeSnapshot(ExportableReplica group, long minIndex) {
+        byte[] encodedMeta = replicas.log(group.region()).snapshot();
+        if (encodedMeta != null && indexOf(encodedMeta) >= minIndex) {
+            return encodedMeta;
         }
         try {
-            group.snapshot().orTimeout(SNAPSHOT_SECONDS, TimeUnit.SECONDS).join();
+            group.snapshot().orTimeout(SNAPSHOT_TIMEOUT_SECONDS, TimeUnit.SECONDS).join();
         } catch (CompletionException e) {
-            LOG.info("region {} cannot be sent yet: {}", group.region(), e.toString());
+            LOG.info(
+                    "region {}: failed to take a snapshot for sending: {}",
+                    group.region(),
+                    e.toString());
         }
-        noted = replicas.log(group.region()).snapshot();
-        return noted != null && indexOf(noted) >= minIndex ? noted : null;
+        encodedMeta = replicas.log(group.region()).snapshot();
+        return encodedMeta != null && indexOf(encodedMeta) >= minIndex ? encodedMeta : null;
     }
 
-    private static long indexOf(byte[] noted) {
-        return MetadataSnapshot.parse(noted).getLastIncludedIndex();
+    private static long indexOf(byte[] encodedMeta) {
+        return MetadataSnapshot.parse(encodedMeta).getLastIncludedIndex();
     }
 
-    /** The other end of a transfer. */
-    private final class Receiver {
-        private final ServerCallStreamObserver<FetchRegionResponse> answers;
-        private final Semaphore changed;
+    /** The response stream of one transfer, with flow control and a running checksum. */
+    private final class Transfer {
+        private final ServerCallStreamObserver<FetchRegionResponse> responses;
+        private final Semaphore streamEvents;
         private final CRC32C crc = new CRC32C();
         private long bytes;
 
-        Receiver(ServerCallStreamObserver<FetchRegionResponse> answers, Semaphore changed) {
-            this.answers = answers;
-            this.changed = changed;
+        Transfer(ServerCallStreamObserver<FetchRegionResponse> responses, Semaphore streamEvents) {
+            this.responses = responses;
+            this.streamEvents = streamEvents;
         }
 
-        boolean isGone() {
-            return closing || answers.isCancelled();
+        boolean isAborted() {
+            return closing || responses.isCancelled();
         }
 
         void send(FetchRegionResponse part) throws IOException, InterruptedException {
-            long untilNanos = System.nanoTime() + stallLimit.toNanos();
-            while (!answers.isReady()) {
-                checkHere();
-                long leftNanos = untilNanos - System.nanoTime();
-                if (leftNanos <= 0) {
-                    throw new IOException("the receiver has taken nothing for too long");
+            long deadlineNanos = System.nanoTime() + stallTimeout.toNanos();
+            while (!responses.isReady()) {
+                checkNotAborted();
+                long remainingNanos = deadlineNanos - System.nanoTime();
+                if (remainingNanos <= 0) {
+                    throw new IOException("the receiver has stalled");
                 }
-                changed.tryAcquire(leftNanos, TimeUnit.NANOSECONDS);
+                streamEvents.tryAcquire(remainingNanos, TimeUnit.NANOSECONDS);
             }
-            checkHere();
-            answers.onNext(part);
+            checkNotAborted();
+            responses.onNext(part);
         }
 
         void sendFiles(TableKind kind, List<Path> files) throws IOException, InterruptedException {
@@ -272,11 +295,13 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
 
         private void sendChunk(TableKind kind, int file, ByteBuffer data)
                 throws IOException, InterruptedException {
-            long wait = throttle.book(data.remaining(), System.nanoTime());
-            long until = System.nanoTime() + wait;
-            for (long left = wait; left > 0; left = until - System.nanoTime()) {
-                checkHere();
-                changed.tryAcquire(left, TimeUnit.NANOSECONDS);
+            long waitNanos = rateLimiter.book(data.remaining(), System.nanoTime());
+            long sendAtNanos = System.nanoTime() + waitNanos;
+            for (long remainingNanos = waitNanos;
+                    remainingNanos > 0;
+                    remainingNanos = sendAtNanos - System.nanoTime()) {
+                checkNotAborted();
+                streamEvents.tryAcquire(remainingNanos, TimeUnit.NANOSECONDS);
             }
             bytes += data.remaining();
             crc.update(data.duplicate());
@@ -298,18 +323,19 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                                             .setSizeBytes(bytes)
                                             .setCrc32C((int) crc.getValue()))
                             .build());
-            answers.onCompleted();
+            responses.onCompleted();
         }
 
         void fail(Status status) {
-            if (!answers.isCancelled()) {
-                answers.onError(status.asException());
+            if (!responses.isCancelled()) {
+                responses.onError(status.asException());
             }
         }
 
-        private void checkHere() throws IOException {
-            if (isGone()) {
-                throw new IOException("the receiver is gone, or this store is stopping");
+        private void checkNotAborted() throws IOException {
+            if (isAborted()) {
+                throw new IOException(
+                        "the receiver cancelled the transfer or this store is stopping");
             }
         }
     }

@@ -15,24 +15,30 @@ import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Hands entries and heartbeats to their group, and each answer back as soon as there is one: the
- * leader puts them in order. The library's own processor does so too, with a thread for each leader
- * of each group; and when a connection ends it waits for these on the connection's thread, while
- * they wait for a lock that it holds.
+ * Passes AppendEntries requests to their group and applies backpressure when too many entries are
+ * unapplied. Responses are sent as soon as they are ready; the leader reorders them.
+ *
+ * <p>This class replaces JRaft's processor, which creates a thread per leader and group. That
+ * processor also deadlocks when a connection closes: it joins those threads while holding a lock
+ * that they need.
  */
 final class AppendEntriesHandler extends NodeRequestProcessor<AppendEntriesRequest> {
-    /** Of the heap, what all replicas together may have logged and not applied. */
-    private static final int HEAP_PART = 4;
+    /** The unapplied entries of all replicas may use up to a quarter of the heap. */
+    private static final int HEAP_DIVISOR = 4;
 
-    /** A replica that has less is not what fills the heap. */
-    private static final long FEW_BYTES = 4L << 20;
+    /** A replica with a smaller backlog is never throttled. */
+    private static final long MIN_THROTTLED_BYTES = 4L << 20;
 
-    private final long mostBytes = Runtime.getRuntime().maxMemory() / HEAP_PART;
+    private final long maxBacklogBytes = Runtime.getRuntime().maxMemory() / HEAP_DIVISOR;
 
-    /** A leader sends 32 requests once one is taken: after a refusal there is room for them. */
-    private final long mostBytesToGoOn = mostBytes / 4 * 3;
+    /**
+     * The lower threshold for resuming. After one successful probe the leader sends up to 32
+     * requests, which must fit.
+     */
+    private final long resumeBacklogBytes = maxBacklogBytes / 4 * 3;
 
-    private final Map<String, ApplyBacklog> unapplied = new ConcurrentHashMap<>(); // by peer
+    // keyed by group and peer ID
+    private final Map<String, ApplyBacklog> backlogs = new ConcurrentHashMap<>();
 
     AppendEntriesHandler(Executor executor) {
         super(executor, AppendEntriesResponse.getDefaultInstance());
@@ -40,52 +46,58 @@ final class AppendEntriesHandler extends NodeRequestProcessor<AppendEntriesReque
 
     @Override
     protected @Nullable Message processRequest0(
-            RaftServerService group, AppendEntriesRequest request, RpcRequestClosure answer) {
+            RaftServerService group, AppendEntriesRequest request, RpcRequestClosure done) {
         if (!FrameTypes.isHeartbeat(request) && isTooFarBehind((Node) group, request)) {
             return RpcFactoryHelper.responseFactory()
                     .newResponse(
                             AppendEntriesResponse.getDefaultInstance(),
                             RaftError.EBUSY,
-                            "too much waits to be applied");
+                            "too many entries are waiting to be applied");
         }
-        return group.handleAppendEntriesRequest(request, answer); // null: it answers later
+        // null if the response is asynchronous
+        return group.handleAppendEntriesRequest(request, done);
     }
 
     /**
-     * A replica whose RocksDB is behind would fill the heap: it takes no more entries until it has
-     * caught up. But whoever has applied all that is committed needs more to get on, be it only to
-     * be told that these are committed; else a region could be without a leader for good.
+     * Returns whether to reject the request because unapplied entries would fill the heap, for
+     * example during a RocksDB write stall.
      *
-     * @param request without entries if the leader, once refused, asks whether it may go on
+     * <p>A replica that has applied all committed entries is never throttled. It needs further
+     * requests to advance its commit index, and rejecting them could leave the region without a
+     * leader permanently.
+     *
+     * @param request the request; it has no entries if the leader is probing after a rejection
      */
     private boolean isTooFarBehind(Node replica, AppendEntriesRequest request) {
-        ApplyBacklog own = unapplied(replica, request);
-        boolean asks = request.getEntriesCount() == 0;
-        if (own.bytes() > FEW_BYTES
-                && unappliedBytes() > (asks ? mostBytesToGoOn : mostBytes)
+        ApplyBacklog backlog = backlogOf(replica, request);
+        boolean isProbe = request.getEntriesCount() == 0;
+        if (backlog.bytes() > MIN_THROTTLED_BYTES
+                && totalBacklogBytes() > (isProbe ? resumeBacklogBytes : maxBacklogBytes)
                 && replica.getLastCommittedIndex() > replica.getLastAppliedLogIndex()) {
             return true;
         }
-        if (!asks) {
-            own.add(request.getPrevLogIndex(), request.getEntriesCount(), request.getData().size());
+        if (!isProbe) {
+            backlog.add(
+                    request.getPrevLogIndex(), request.getEntriesCount(), request.getData().size());
         }
         return false;
     }
 
-    private ApplyBacklog unapplied(Node replica, AppendEntriesRequest request) {
-        String name = request.getGroupId() + '/' + request.getPeerId();
-        ApplyBacklog known = unapplied.get(name);
-        if (known != null && !known.haveStopped()) {
-            return known;
+    private ApplyBacklog backlogOf(Node replica, AppendEntriesRequest request) {
+        String key = request.getGroupId() + '/' + request.getPeerId();
+        ApplyBacklog existing = backlogs.get(key);
+        if (existing != null && !existing.haveStopped()) {
+            return existing;
         }
-        unapplied.values().removeIf(ApplyBacklog::haveStopped); // they would hold the replica
-        ApplyBacklog made = new ApplyBacklog(replica::getLastAppliedLogIndex);
-        unapplied.put(name, made); // a group's requests come one after the other
-        return made;
+        // Release the references to stopped replicas.
+        backlogs.values().removeIf(ApplyBacklog::haveStopped);
+        ApplyBacklog created = new ApplyBacklog(replica::getLastAppliedLogIndex);
+        backlogs.put(key, created); // no race: a group's appends are serialized
+        return created;
     }
 
-    private long unappliedBytes() {
-        return unapplied.values().stream().mapToLong(ApplyBacklog::bytes).sum();
+    private long totalBacklogBytes() {
+        return backlogs.values().stream().mapToLong(ApplyBacklog::bytes).sum();
     }
 
     @Override

@@ -5,53 +5,57 @@ import java.util.Deque;
 import java.util.function.LongSupplier;
 
 /**
- * How many bytes of entries a follower has logged and not applied: the library keeps them in
- * memory. Thread-safe.
+ * Tracks the size of the entries that a follower has appended but not yet applied. JRaft keeps
+ * these entries in memory. Thread-safe.
  */
 final class ApplyBacklog {
-    /** What the library has of an entry beside its bytes. */
-    private static final int ENTRY_BYTES = 256;
+    /** JRaft's approximate memory overhead per entry. */
+    private static final int ENTRY_OVERHEAD_BYTES = 256;
 
     private final LongSupplier appliedIndex;
 
     // Guarded by this.
-    private final Deque<Part> parts = new ArrayDeque<>(); // ascending
+    private final Deque<Append> appends = new ArrayDeque<>(); // in index order
     private long bytes;
 
     /** The entries of one request. */
-    private record Part(long lastIndex, long bytes) {}
+    private record Append(long lastIndex, long bytes) {}
 
     /**
-     * @param appliedIndex how far the replica is; throws IllegalStateException if it has stopped
+     * Creates an empty backlog.
+     *
+     * @param appliedIndex supplies the replica's applied index; throws {@link
+     *     IllegalStateException} once the replica has stopped
      */
     ApplyBacklog(LongSupplier appliedIndex) {
         this.appliedIndex = appliedIndex;
     }
 
     /**
-     * The replica is given entries. What it was given of the same indexes before it has not taken,
-     * or drops.
+     * Adds the entries of a request. They replace earlier requests for the same indexes, which the
+     * replica has either rejected or will truncate.
      *
-     * @param prevIndex of the entry before the first
+     * @param prevIndex the index that precedes the first entry
      */
     synchronized void add(long prevIndex, int count, int dataBytes) {
-        while (!parts.isEmpty() && parts.getLast().lastIndex() > prevIndex) {
-            bytes -= parts.removeLast().bytes();
+        while (!appends.isEmpty() && appends.getLast().lastIndex() > prevIndex) {
+            bytes -= appends.removeLast().bytes();
         }
-        Part next = new Part(prevIndex + count, dataBytes + (long) count * ENTRY_BYTES);
-        parts.add(next);
+        Append next =
+                new Append(prevIndex + count, dataBytes + (long) count * ENTRY_OVERHEAD_BYTES);
+        appends.add(next);
         bytes += next.bytes();
     }
 
     synchronized long bytes() {
         long applied = applied();
-        while (!parts.isEmpty() && parts.getFirst().lastIndex() <= applied) {
-            bytes -= parts.removeFirst().bytes();
+        while (!appends.isEmpty() && appends.getFirst().lastIndex() <= applied) {
+            bytes -= appends.removeFirst().bytes();
         }
         return bytes;
     }
 
-    /** Whether the replica has: it keeps nothing any more. */
+    /** Returns whether the replica has stopped and therefore holds no entries. */
     boolean haveStopped() {
         return applied() == Long.MAX_VALUE;
     }

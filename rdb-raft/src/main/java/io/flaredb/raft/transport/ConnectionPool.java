@@ -24,49 +24,54 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A store's connections to the others: one each, made when first needed, whatever the number of
- * groups. Thread-safe.
+ * Holds one connection to each remote store, shared by all groups and created on first use.
+ * Thread-safe.
  */
 public final class ConnectionPool implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ConnectionPool.class);
-    private static final long SWEEP_MILLIS = 50;
-
-    /** Connections that are told to end do so at once; a stop does not wait for one that hangs. */
-    private static final long CLOSE_MILLIS = 1_000;
+    private static final long SWEEP_INTERVAL_MILLIS = 50;
 
     /**
-     * What is sent to all followers, and their answers, wake one thread instead of one for each.
-     * Nothing blocks there.
+     * Connections normally close immediately. This limit keeps a hung one from blocking shutdown.
      */
-    private static final int LOOPS = Math.max(1, Runtime.getRuntime().availableProcessors() / 4);
+    private static final long CLOSE_TIMEOUT_MILLIS = 1_000;
 
-    private final EventLoopGroup loops =
+    /**
+     * Few event loops, so that the messages to and from all followers wake one thread instead of
+     * one per follower. The loops never block.
+     */
+    private static final int EVENT_LOOP_THREADS =
+            Math.max(1, Runtime.getRuntime().availableProcessors() / 4);
+
+    private final EventLoopGroup eventLoops =
             new MultiThreadIoEventLoopGroup(
-                    LOOPS,
-                    new DefaultThreadFactory("raft-links", true),
+                    EVENT_LOOP_THREADS,
+                    new DefaultThreadFactory("raft-client-io", true),
                     BusyPollSelectStrategy.handlers());
     private final StoreAddresses addresses;
     private final Executor callbacks;
-    private final Map<Long, StoreConnection> links = new ConcurrentHashMap<>();
+    private final Map<Long, StoreConnection> connections = new ConcurrentHashMap<>();
     private final ScheduledExecutorService sweeper =
             Executors.newSingleThreadScheduledExecutor(
                     Thread.ofPlatform().daemon().name("raft-timeouts").factory());
     private volatile boolean closed;
 
     /**
-     * @param callbacks runs what the library does with answers that name no thread of their own
+     * Creates an empty pool.
+     *
+     * @param callbacks runs the response callbacks that have no executor of their own
      */
     public ConnectionPool(StoreAddresses addresses, Executor callbacks) {
         this.addresses = addresses;
         this.callbacks = callbacks;
         sweeper.scheduleWithFixedDelay(
-                this::sweep, SWEEP_MILLIS, SWEEP_MILLIS, TimeUnit.MILLISECONDS);
+                this::sweep, SWEEP_INTERVAL_MILLIS, SWEEP_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
     }
 
     /**
-     * The link to a store, at the address it has now.
+     * Returns the connection to a store at its current address.
      *
-     * @throws RemotingException if it has none, or this store is stopping
+     * @throws RemotingException if the address is unknown or this store is stopping
      */
     StoreConnection to(long storeId) throws RemotingException {
         @Nullable HostAndPort address = addresses.of(storeId);
@@ -74,38 +79,39 @@ public final class ConnectionPool implements AutoCloseable {
             throw new RemotingException(
                     "store " + Long.toUnsignedString(storeId) + " has no known address");
         }
-        @Nullable StoreConnection known = links.get(storeId);
-        if (known != null && known.isTo(address)) {
-            return known;
+        @Nullable StoreConnection existing = connections.get(storeId);
+        if (existing != null && existing.isTo(address)) {
+            return existing;
         }
-        return replaced(storeId, address);
+        return replaceConnection(storeId, address);
     }
 
-    /** A stub to fetch records from a store. */
+    /** Returns a stub for fetching snapshots from a store. */
     public RaftGrpc.RaftStub stub(long storeId) throws RemotingException {
         return to(storeId).stub();
     }
 
-    private synchronized StoreConnection replaced(long storeId, HostAndPort address)
+    private synchronized StoreConnection replaceConnection(long storeId, HostAndPort address)
             throws RemotingException {
         if (closed) {
             throw new RemotingException("this store is stopping");
         }
-        @Nullable StoreConnection known = links.get(storeId);
-        if (known != null && known.isTo(address)) {
-            return known;
+        @Nullable StoreConnection existing = connections.get(storeId);
+        if (existing != null && existing.isTo(address)) {
+            return existing;
         }
-        StoreConnection link = new StoreConnection(storeId, address, connect(address), callbacks);
-        links.put(storeId, link);
-        if (known != null) {
-            known.retire();
+        StoreConnection connection =
+                new StoreConnection(storeId, address, connect(address), callbacks);
+        connections.put(storeId, connection);
+        if (existing != null) {
+            existing.retire();
         }
-        return link;
+        return connection;
     }
 
     private ManagedChannel connect(HostAndPort address) {
         return RpcChannel.to(address)
-                .eventLoopGroup(loops)
+                .eventLoopGroup(eventLoops)
                 .channelType(NioSocketChannel.class)
                 .directExecutor()
                 .maxInboundMessageSize(RpcServer.MAX_INBOUND_MESSAGE_BYTES)
@@ -115,35 +121,40 @@ public final class ConnectionPool implements AutoCloseable {
     private void sweep() {
         long now = System.nanoTime();
         try {
-            links.values().forEach(link -> link.sweep(now));
-        } catch (RuntimeException | Error e) { // thrown on, it would be the last time
-            LOG.error("calls to other stores could not be given up", e);
+            connections.values().forEach(connection -> connection.sweep(now));
+            // an uncaught exception would cancel the periodic task
+        } catch (RuntimeException | Error e) {
+            LOG.error("failed to expire timed-out Raft requests", e);
         }
     }
 
-    /** Ends all streams and connections. Closing again does nothing. */
+    /** Closes all streams and connections. This method is idempotent. */
     @Override
     public void close() {
         List<StoreConnection> open;
         synchronized (this) {
             closed = true;
-            open = List.copyOf(links.values());
-            links.clear();
+            open = List.copyOf(connections.values());
+            connections.clear();
         }
         sweeper.shutdownNow();
         open.forEach(StoreConnection::close);
-        awaitEnd(open); // without the lock: who wants a link meanwhile is refused at once
-        loops.shutdownGracefully(0, CLOSE_MILLIS, TimeUnit.MILLISECONDS);
+        awaitEnd(open); // Wait without the lock, so that concurrent callers fail immediately.
+        eventLoops.shutdownGracefully(0, CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
     }
 
-    /** What gRPC does last for a connection would be rejected by a loop that has ended. */
+    /**
+     * Waits for the channels to terminate. An event loop that has shut down would reject gRPC's
+     * final cleanup tasks.
+     */
     private static void awaitEnd(List<StoreConnection> closed) {
-        long deadlineNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(CLOSE_MILLIS);
+        long deadlineNanos =
+                System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(CLOSE_TIMEOUT_MILLIS);
         try {
-            for (StoreConnection link : closed) {
-                link.awaitEnd(deadlineNanos - System.nanoTime());
+            for (StoreConnection connection : closed) {
+                connection.awaitEnd(deadlineNanos - System.nanoTime());
             }
-        } catch (InterruptedException e) { // calls have ended; only sockets may be left
+        } catch (InterruptedException e) { // calls have ended; at most sockets remain open
             Thread.currentThread().interrupt();
         }
     }

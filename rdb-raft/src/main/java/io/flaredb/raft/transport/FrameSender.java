@@ -9,35 +9,40 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Puts frames on one stream, in the order in which they were handed over, together with whatever
- * else waits at the moment: a heartbeat of each of many groups is one message. No thread of its
- * own: whoever finds nobody sending does it, for the others too; in a turn of many groups, with
- * what all of them have to say.
+ * Writes frames to one stream in order, coalescing pending frames into one gRPC message. For
+ * example, the heartbeats of many groups are sent as a single message.
  *
- * <p>Thread-safe. The queue has no bound here; who asks is held to {@link RaftMessageStream}'s, and
- * each answer was asked for.
+ * <p>The sender has no thread of its own. The first caller that finds it idle sends the frames of
+ * all callers. Within a scheduling batch, that caller defers sending until the batch's groups have
+ * run.
+ *
+ * <p>Thread-safe. The queue is bounded indirectly: {@link RaftMessageStream} limits the requests in
+ * flight, and each response corresponds to one request.
  */
 final class FrameSender {
-    /** Frames above this go in the next message, so that none comes near gRPC's limit. */
+    /** The size at which a new message is started, to stay well below gRPC's limit. */
     private static final int MAX_MESSAGE_BYTES = 1 << 20;
 
-    /** Then it is another thread's turn: this one may have entries that wait for the disk. */
-    private static final int MOST_ROUNDS = 16;
+    /**
+     * After this many rounds another thread takes over, because the caller may have log writes
+     * pending.
+     */
+    private static final int MAX_ROUNDS = 16;
 
     private final StreamObserver<Frames> stream;
-    private final Queue<Frame> waiting = new ConcurrentLinkedQueue<>();
-    private final AtomicInteger handedOver = new AtomicInteger();
+    private final Queue<Frame> pending = new ConcurrentLinkedQueue<>();
+    private final AtomicInteger pendingCount = new AtomicInteger();
     private volatile boolean ended;
 
     FrameSender(StreamObserver<Frames> stream) {
         this.stream = stream;
     }
 
-    /** After the stream has ended this does nothing. */
+    /** Sends a frame, or discards it if the stream has ended. */
     void send(Frame frame) {
-        waiting.add(frame);
-        if (handedOver.getAndIncrement() != 0) {
-            return; // whoever is sending takes it along
+        pending.add(frame);
+        if (pendingCount.getAndIncrement() != 0) {
+            return; // the thread that is already sending will send this frame
         }
         if (!RaftScheduler.putOff(this::sendAll)) {
             sendAll();
@@ -45,27 +50,27 @@ final class FrameSender {
     }
 
     private void sendAll() {
-        int waitingNow = handedOver.get();
-        for (int round = 0; round < MOST_ROUNDS; round++) {
-            send(waitingNow);
-            waitingNow = handedOver.addAndGet(-waitingNow);
-            if (waitingNow == 0) {
+        int count = pendingCount.get();
+        for (int round = 0; round < MAX_ROUNDS; round++) {
+            send(count);
+            count = pendingCount.addAndGet(-count);
+            if (count == 0) {
                 return;
             }
         }
         RaftScheduler.runElsewhere(this::sendAll);
     }
 
-    /** Nothing is sent from now on. */
+    /** Discards all further frames. */
     void end() {
         ended = true;
     }
 
     private void send(int frames) {
-        for (int left = frames; left > 0; ) {
+        for (int remaining = frames; remaining > 0; ) {
             Frames.Builder message = Frames.newBuilder();
-            for (long bytes = 0; left > 0 && bytes < MAX_MESSAGE_BYTES; left--) {
-                Frame next = waiting.remove();
+            for (long bytes = 0; remaining > 0 && bytes < MAX_MESSAGE_BYTES; remaining--) {
+                Frame next = pending.remove();
                 message.addFrames(next);
                 bytes += next.getMessage().size();
             }
@@ -74,8 +79,9 @@ final class FrameSender {
                 try {
                     stream.onNext(built);
                 } catch (IllegalStateException | Error e) {
-                    // Closed under our hands, or without memory for this: its observer is told. The
-                    // library counts on either an exception or an answer, never both.
+                    // The stream was closed concurrently, or memory ran out. Its observer reports
+                    // the failure. Do not rethrow: JRaft expects either an exception or a callback,
+                    // never both.
                     ended = true;
                 }
             }

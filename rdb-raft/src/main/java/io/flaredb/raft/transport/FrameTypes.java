@@ -17,7 +17,10 @@ import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteResponse;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.TimeoutNowResponse;
 
-/** The library's messages as frames. What is not here is neither sent nor understood. */
+/**
+ * Maps JRaft messages to frame types and parses frames. Messages that are not listed here are
+ * neither sent nor accepted.
+ */
 final class FrameTypes {
     private FrameTypes() {}
 
@@ -30,11 +33,15 @@ final class FrameTypes {
             case InstallSnapshotRequest _ -> FrameType.FRAME_TYPE_INSTALL_SNAPSHOT;
             default ->
                     throw new IllegalArgumentException(
-                            request.getClass().getSimpleName() + " is not sent between stores");
+                            request.getClass().getSimpleName()
+                                    + " is not a supported Raft request");
         };
     }
 
-    /** Whether it is a sign of life, or asks for one: what must not wait behind entries. */
+    /**
+     * Returns whether the request uses the heartbeat stream, so that it is not delayed by entries
+     * or snapshots.
+     */
     static boolean isUrgent(Object request) {
         return switch (request) {
             case AppendEntriesRequest append -> isHeartbeat(append);
@@ -43,7 +50,10 @@ final class FrameTypes {
         };
     }
 
-    /** A request for entries that has none but is no heartbeat has its data field set. */
+    /**
+     * Returns whether the request is a heartbeat. A probe has no entries either, but its data field
+     * is set.
+     */
     static boolean isHeartbeat(AppendEntriesRequest append) {
         return append.getEntriesCount() == 0 && !append.hasData();
     }
@@ -57,22 +67,22 @@ final class FrameTypes {
             case FRAME_TYPE_READ_INDEX -> ReadIndexRequest.parseFrom(bytes);
             case FRAME_TYPE_INSTALL_SNAPSHOT -> InstallSnapshotRequest.parseFrom(bytes);
             case FRAME_TYPE_ERROR, FRAME_TYPE_UNSPECIFIED, UNRECOGNIZED ->
-                    throw new InvalidProtocolBufferException("no request: " + type);
+                    throw new InvalidProtocolBufferException("invalid request frame type: " + type);
         };
     }
 
-    /** Without a copy of the entries' data: the library copies each entry out of it. */
+    /** Parses the request without copying its data, because JRaft copies each entry anyway. */
     private static AppendEntriesRequest parseEntries(ByteString bytes)
             throws InvalidProtocolBufferException {
         CodedInputStream in = bytes.newCodedInput();
         in.enableAliasing(true);
         AppendEntriesRequest request = AppendEntriesRequest.parser().parseFrom(in);
-        in.checkLastTagWas(0); // else there is more behind it
+        in.checkLastTagWas(0); // rejects trailing bytes
         return request;
     }
 
-    static FrameType ofAnswer(FrameType asked, Object answer) {
-        return answer instanceof ErrorResponse ? FrameType.FRAME_TYPE_ERROR : asked;
+    static FrameType ofAnswer(FrameType requestType, Object response) {
+        return response instanceof ErrorResponse ? FrameType.FRAME_TYPE_ERROR : requestType;
     }
 
     static Message parseAnswer(FrameType type, ByteString bytes)
@@ -85,7 +95,8 @@ final class FrameTypes {
             case FRAME_TYPE_INSTALL_SNAPSHOT -> InstallSnapshotResponse.parseFrom(bytes);
             case FRAME_TYPE_ERROR -> ErrorResponse.parseFrom(bytes);
             case FRAME_TYPE_UNSPECIFIED, UNRECOGNIZED ->
-                    throw new InvalidProtocolBufferException("no answer: " + type);
+                    throw new InvalidProtocolBufferException(
+                            "invalid response frame type: " + type);
         };
     }
 }

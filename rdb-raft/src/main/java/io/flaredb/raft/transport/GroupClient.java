@@ -22,8 +22,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the library takes for a group's connections: really those of the whole store, so nothing a
- * group does closes them.
+ * The JRaft RPC client of one group. It uses the store's shared connections and never closes them.
  */
 final class GroupClient implements RpcClient {
     private volatile @Nullable TransportOptions options;
@@ -36,13 +35,13 @@ final class GroupClient implements RpcClient {
 
     @Override
     public void shutdown() {
-        // The links belong to the store.
+        // The store owns the connections.
     }
 
     /**
-     * Always true: a link is made with the first call. Saying no, the library would ask for a sign
-     * of life and wait for it while it holds the group's lock; a call that fails at once because
-     * nobody is there does no harm.
+     * Always returns true, because connections are created on first use. Otherwise JRaft would send
+     * a ping and wait for it while holding the node's lock. A request to an unreachable store fails
+     * quickly and is harmless.
      */
     @Override
     public boolean checkConnection(Endpoint endpoint) {
@@ -56,12 +55,13 @@ final class GroupClient implements RpcClient {
 
     @Override
     public void closeConnection(Endpoint endpoint) {
-        // Others use it.
+        // Other groups share the connection.
     }
 
     /**
-     * Ignored: it is for followers that could not be reached when the leader began, of which there
-     * are none, as {@link #checkConnection} lets it begin with all of them.
+     * Does nothing. JRaft uses the listener to start replicators for followers that were
+     * unreachable at election time, but {@link #checkConnection} reports every follower as
+     * reachable.
      */
     @Override
     public void registerConnectEventListener(ReplicatorGroup replicators) {}
@@ -70,7 +70,7 @@ final class GroupClient implements RpcClient {
     public Object invokeSync(
             Endpoint endpoint, Object request, @Nullable InvokeContext context, long timeoutMillis)
             throws RemotingException {
-        throw new RemotingException("no call between stores is waited for");
+        throw new RemotingException("synchronous Raft RPCs are not supported");
     }
 
     @Override
@@ -81,60 +81,65 @@ final class GroupClient implements RpcClient {
             InvokeCallback callback,
             long timeoutMillis)
             throws RemotingException {
-        TransportOptions started = options;
-        if (started == null) {
+        TransportOptions transport = options;
+        if (transport == null) {
             throw new RemotingException("the group has not started");
         }
-        StoreConnection store = started.links().to(storeOf(endpoint));
+        StoreConnection store = transport.links().to(storeOf(endpoint));
         if (request instanceof InstallSnapshotRequest install) {
-            install(store, install, callback, timeoutMillis, started.installing());
+            install(store, install, callback, timeoutMillis, transport.installing());
         } else if (request instanceof AppendEntriesRequest entries
                 && !FrameTypes.isHeartbeat(entries)) {
             if (RemovalNotice.isPremature(entries)) {
-                throw new RemotingException("who is removed is told when that is committed");
+                throw new RemotingException(
+                        "the entry that removes this peer is withheld until it is committed");
             }
             store.call(
                     FrameType.FRAME_TYPE_APPEND_ENTRIES,
                     entries,
-                    new Sent(callback, started.installing()),
+                    new AppendCallback(callback, transport.installing()),
                     timeoutMillis);
         } else {
             store.call(
-                    typeOf(request, started.elections()),
+                    typeOf(request, transport.elections()),
                     (Message) request,
                     callback,
                     timeoutMillis);
         }
     }
 
-    private static FrameType typeOf(Object request, LeaseVoteGuard elections)
+    private static FrameType typeOf(Object request, LeaseVoteGuard voteGuard)
             throws RemotingException {
         if (request instanceof RequestVoteRequest vote) {
             if (!vote.getPreVote()
-                    && elections.followsHandOver(vote.getGroupId(), vote.getTerm())) {
+                    && voteGuard.followsHandOver(vote.getGroupId(), vote.getTerm())) {
                 return FrameType.FRAME_TYPE_TRANSFER_VOTE;
             }
-            if (elections.hasLeader(vote.getGroupId())) {
-                throw new RemotingException("the group's leader is back");
+            if (voteGuard.hasLeader(vote.getGroupId())) {
+                throw new RemotingException(
+                        "the vote request was not sent because the group has an active leader");
             }
         }
         return FrameTypes.ofRequest(request);
     }
 
-    /** The log is kept for a follower that is too busy to take entries, or it would need a copy. */
-    private record Sent(InvokeCallback callback, AtomicInteger installing)
+    /**
+     * Delays log compaction when a follower responds with EBUSY, so that the follower does not need
+     * a snapshot later.
+     */
+    private record AppendCallback(InvokeCallback callback, AtomicInteger compactionHolds)
             implements InvokeCallback {
-        private static final long KEPT_SECONDS = 30;
+        private static final long LOG_RETENTION_SECONDS = 30;
 
         @Override
-        public void complete(@Nullable Object answer, @Nullable Throwable failure) {
-            if (answer instanceof ErrorResponse error
+        public void complete(@Nullable Object response, @Nullable Throwable failure) {
+            if (response instanceof ErrorResponse error
                     && error.getErrorCode() == RaftError.EBUSY.getNumber()) {
-                installing.incrementAndGet();
-                CompletableFuture.delayedExecutor(KEPT_SECONDS, TimeUnit.SECONDS)
-                        .execute(installing::decrementAndGet);
+                compactionHolds.incrementAndGet();
+                CompletableFuture.delayedExecutor(LOG_RETENTION_SECONDS, TimeUnit.SECONDS)
+                        .execute(compactionHolds::decrementAndGet);
             }
-            callback.complete(answer, failure);
+            callback.complete(response, failure);
         }
 
         @Override
@@ -143,50 +148,56 @@ final class GroupClient implements RpcClient {
         }
     }
 
-    /** The answer comes when the follower has all records. */
+    /**
+     * Sends an InstallSnapshot request. The follower responds after it has installed the snapshot.
+     */
     private static void install(
             StoreConnection store,
             InstallSnapshotRequest request,
             InvokeCallback callback,
             long timeoutMillis,
-            AtomicInteger installing)
+            AtomicInteger compactionHolds)
             throws RemotingException {
-        installing.incrementAndGet();
-        boolean asked = false;
+        compactionHolds.incrementAndGet();
+        boolean sent = false;
         try {
             store.call(
                     FrameType.FRAME_TYPE_INSTALL_SNAPSHOT,
                     request,
-                    new Installed(callback, installing, System.nanoTime()),
+                    new InstallCallback(callback, compactionHolds, System.nanoTime()),
                     timeoutMillis);
-            asked = true;
+            sent = true;
         } finally {
-            if (!asked) {
-                installing.decrementAndGet();
+            if (!sent) {
+                compactionHolds.decrementAndGet();
             }
         }
     }
 
     /**
-     * The log is kept for a follower while it is sent the records, and once more as long: for it to
-     * fetch what has been written since that began. Else it would need all records again. So it
-     * would if the log were cut before the follower goes on with a copy that was cancelled.
+     * Delays log compaction during a snapshot install and for the same duration afterwards, so that
+     * the follower can catch up from the log instead of needing another snapshot. After a rejected
+     * install, a short delay lets the follower resume the cancelled transfer.
      */
-    private record Installed(InvokeCallback callback, AtomicInteger installing, long begunNanos)
+    private record InstallCallback(
+            InvokeCallback callback, AtomicInteger compactionHolds, long startNanos)
             implements InvokeCallback {
-        private static final long MOST_FOR_RETRY_NANOS = TimeUnit.SECONDS.toNanos(5);
+        private static final long MAX_RETRY_RETENTION_NANOS = TimeUnit.SECONDS.toNanos(5);
 
         @Override
-        public void complete(@Nullable Object answer, @Nullable Throwable failure) {
-            boolean hasAll = answer instanceof InstallSnapshotResponse done && done.getSuccess();
-            long tookNanos = System.nanoTime() - begunNanos;
-            long keptNanos =
-                    hasAll
-                            ? tookNanos
-                            : failure == null ? Math.min(tookNanos, MOST_FOR_RETRY_NANOS) : 0;
-            CompletableFuture.delayedExecutor(keptNanos, TimeUnit.NANOSECONDS)
-                    .execute(installing::decrementAndGet);
-            callback.complete(answer, failure);
+        public void complete(@Nullable Object response, @Nullable Throwable failure) {
+            boolean installed =
+                    response instanceof InstallSnapshotResponse done && done.getSuccess();
+            long elapsedNanos = System.nanoTime() - startNanos;
+            long retentionNanos =
+                    installed
+                            ? elapsedNanos
+                            : failure == null
+                                    ? Math.min(elapsedNanos, MAX_RETRY_RETENTION_NANOS)
+                                    : 0;
+            CompletableFuture.delayedExecutor(retentionNanos, TimeUnit.NANOSECONDS)
+                    .execute(compactionHolds::decrementAndGet);
+            callback.complete(response, failure);
         }
 
         @Override
@@ -195,13 +206,13 @@ final class GroupClient implements RpcClient {
         }
     }
 
-    /** Endpoints are named STORE-PEER. */
+    /** Extracts the store ID from an endpoint of the form STORE-PEER. */
     private static long storeOf(Endpoint endpoint) throws RemotingException {
         try {
             String name = endpoint.getIp();
             return Long.parseUnsignedLong(name, 0, name.indexOf('-'), 10);
         } catch (NumberFormatException | IndexOutOfBoundsException e) {
-            throw new RemotingException("no peer is called " + endpoint, e);
+            throw new RemotingException("invalid peer ID, expected STORE-PEER: " + endpoint, e);
         }
     }
 }

@@ -7,12 +7,12 @@ import io.flaredb.shaded.jraft.util.Endpoint;
 import io.flaredb.shaded.jraft.util.SPI;
 import org.jspecify.annotations.Nullable;
 
-/** Takes the place of the library's own transport; found by it as a service, before its own. */
+/** Replaces JRaft's RPC transport with gRPC. JRaft loads this factory as a service. */
 @SPI(name = "flaredb", priority = 100)
 public final class GrpcTransport implements RaftRpcFactory {
     @Override
     public void registerProtobufSerializer(String className, Object... args) {
-        // Frames say what they hold.
+        // No registry is needed: each frame carries its message type.
     }
 
     @Override
@@ -22,6 +22,7 @@ public final class GrpcTransport implements RaftRpcFactory {
 
     @Override
     public RpcServer createRpcServer(Endpoint endpoint, @Nullable ConfigHelper<RpcServer> helper) {
-        throw new UnsupportedOperationException("groups are served by their store's gRPC server");
+        throw new UnsupportedOperationException(
+                "Raft requests are served by the store's gRPC server");
     }
 }

@@ -5,48 +5,50 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * Keeps this store out of elections while a leader may trust its lease: a majority has answered it
- * lately, so nobody else leads.
+ * Protects leader leases by keeping this store out of elections while a lease may be valid.
  *
- * <p>The library asks a majority before a candidate begins whether they hear from a leader. But one
- * that was away for a moment may be back before the votes are cast. So within an election timeout
- * of a leader's last sign of life no vote is given and none asked for. Only votes that follow a
- * hand-over count at any time: in a term in which it hands over, a leader trusts no lease (Ongaro,
- * "Consensus: Bridging Theory and Practice", 4.2.3 and 6.4.1).
+ * <p>JRaft's pre-vote checks that a quorum has lost contact with the leader, but the leader may
+ * return before the real votes are cast. This store therefore neither grants nor requests votes
+ * within an election timeout of the last message from the leader. Elections caused by a leadership
+ * transfer are exempt, because a leader does not use its lease in a term in which it started a
+ * transfer (Ongaro, "Consensus: Bridging Theory and Practice", 4.2.3 and 6.4.1).
  *
- * <p>Thread-safe. Groups go by the library's names for them.
+ * <p>Thread-safe. Groups are identified by their JRaft group IDs.
  */
 public final class LeaseVoteGuard {
     private final long timeoutNanos;
     private final long startNanos = System.nanoTime();
-    private final Map<String, Long> heardNanos = new ConcurrentHashMap<>(); // of System.nanoTime
-    private final Map<String, Long> handedOver = new ConcurrentHashMap<>(); // the terms after that
+    // Values are System.nanoTime() readings.
+    private final Map<String, Long> lastContactNanos = new ConcurrentHashMap<>();
+    // Values are the terms of the elections that TimeoutNow requests triggered.
+    private final Map<String, Long> transferTerms = new ConcurrentHashMap<>();
 
-    /**
-     * @param electionTimeout of all groups
-     */
+    /** Creates a guard for groups that all use the given election timeout. */
     public LeaseVoteGuard(Duration electionTimeout) {
         this.timeoutNanos = electionTimeout.toNanos();
     }
 
-    /** A leader shows a sign of life. To be called before it is answered. */
+    /** Records a message from the group's leader. Must be called before the response is sent. */
     void heard(String group) {
-        heardNanos.put(group, System.nanoTime());
+        lastContactNanos.put(group, System.nanoTime());
     }
 
-    /** The leader of a term asks this store to be elected at once. */
+    /** Records a TimeoutNow request from the leader of the given term. */
     void handOver(String group, long term) {
-        handedOver.put(group, term + 1);
+        transferTerms.put(group, term + 1);
     }
 
-    /** Whether the election for a term follows a hand-over to this store. */
+    /** Returns whether the election for the term is part of a leadership transfer to this store. */
     boolean followsHandOver(String group, long term) {
-        Long after = handedOver.get(group);
-        return after != null && after == term;
+        Long transferTerm = transferTerms.get(group);
+        return transferTerm != null && transferTerm == term;
     }
 
-    /** Whether a leader was heard within an election timeout, perhaps by this store's last run. */
+    /**
+     * Returns whether a leader was in contact within the election timeout. The store's start counts
+     * as contact, because the previous process may have responded to a leader.
+     */
     boolean hasLeader(String group) {
-        return System.nanoTime() - heardNanos.getOrDefault(group, startNanos) < timeoutNanos;
+        return System.nanoTime() - lastContactNanos.getOrDefault(group, startNanos) < timeoutNanos;
     }
 }

@@ -19,51 +19,60 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Calls to one store over one stream, which is opened when there is something to ask and again
- * after it broke. A broken stream fails all calls on it at once, so that their groups need not wait
- * for the timeout.
+ * Multiplexes Raft RPCs to one store over a single gRPC stream.
+ *
+ * <p>The stream is opened on first use and reopened after a failure. A stream failure immediately
+ * fails all of its calls, so groups do not have to wait for their timeouts.
  *
  * <p>Thread-safe.
  */
 final class RaftMessageStream {
-    /** Requests without an answer; more are refused, the groups send them again a little later. */
+    /**
+     * The limit for requests that await a response. Further requests are rejected, and JRaft
+     * retries them later.
+     */
     private static final long MAX_BYTES_IN_FLIGHT = 64L << 20;
 
     private final String name;
     private final Function<StreamObserver<Frames>, StreamObserver<Frames>> opener;
     private final Executor callbacks;
-    private final BatchingExecutor turns = new BatchingExecutor();
+    private final BatchingExecutor batcher = new BatchingExecutor();
     private final Map<Long, Call> calls = new ConcurrentHashMap<>();
-    private final AtomicLong lastCall = new AtomicLong();
+    private final AtomicLong lastCallId = new AtomicLong();
     private final AtomicLong bytesInFlight = new AtomicLong();
     private @Nullable Stream current; // guarded by this
 
     private record Call(Stream stream, InvokeCallback callback, long bytes, long deadlineNanos) {}
 
     /**
-     * @param name for messages
-     * @param opener starts a stream whose answers go to the observer
-     * @param callbacks runs the callbacks that bring no executor
+     * Creates an instance without opening the stream.
+     *
+     * @param name the destination's name in error messages
+     * @param opener opens a stream that delivers responses to the given observer
+     * @param callbacks runs the callbacks that have no executor of their own
      */
     RaftMessageStream(
             String name,
             Function<StreamObserver<Frames>, StreamObserver<Frames>> opener,
             Executor callbacks) {
-        this.name = escaped(name);
+        this.name = escapeFormat(name);
         this.opener = opener;
         this.callbacks = callbacks;
     }
 
-    /** The library takes each message for a format: it would throw, and forget who waits. */
-    private static String escaped(@Nullable String message) {
+    /**
+     * Escapes percent signs. JRaft uses error messages as format strings; an invalid one would
+     * throw and lose the callback.
+     */
+    private static String escapeFormat(@Nullable String message) {
         return String.valueOf(message).replace("%", "%%");
     }
 
     /**
-     * Asks; never blocks. Requests arrive in the order in which one thread asks.
+     * Sends a request without blocking. Requests from one thread arrive in order.
      *
-     * @param callback told the answer or the failure, by its own executor
-     * @throws RemotingException if it was surely not sent
+     * @param callback receives the response or the failure, on its own executor
+     * @throws RemotingException if the request was definitely not sent
      */
     void call(FrameType type, Message request, InvokeCallback callback, long timeoutMillis)
             throws RemotingException {
@@ -72,35 +81,35 @@ final class RaftMessageStream {
         long before = bytesInFlight.getAndAdd(bytes);
         if (before > 0 && before + bytes > MAX_BYTES_IN_FLIGHT) {
             bytesInFlight.addAndGet(-bytes);
-            throw new RemotingException(name + ": too much in flight");
+            throw new RemotingException(name + ": too many request bytes are in flight");
         }
         Stream stream;
         try {
             stream = stream();
         } catch (RuntimeException e) {
             bytesInFlight.addAndGet(-bytes);
-            throw new RemotingException(name + ": " + escaped(e.getMessage()), e);
+            throw new RemotingException(name + ": " + escapeFormat(e.getMessage()), e);
         }
-        long id = lastCall.incrementAndGet();
+        long id = lastCallId.incrementAndGet();
         calls.put(
                 id,
                 new Call(stream, callback, bytes, System.nanoTime() + timeoutMillis * 1_000_000));
         stream.sender().send(frame.setCall(id).build());
         if (stream.failure != null) {
-            fail(id, stream.failure); // it ended before it could see this call
+            fail(id, stream.failure); // the stream failed before this call was registered
         }
     }
 
-    /** Gives up calls whose time is over. */
+    /** Fails the calls whose deadline has passed. */
     void sweep(long nowNanos) {
         calls.forEach((id, call) -> {
             if (nowNanos - call.deadlineNanos() > 0) {
-                fail(id, new InvokeTimeoutException(name + ": no answer in time"));
+                fail(id, new InvokeTimeoutException(name + ": the request timed out"));
             }
         });
     }
 
-    /** Fails what waits. */
+    /** Closes the stream and fails its pending calls. */
     synchronized void close() {
         if (current != null) {
             current.sender().end();
@@ -113,20 +122,20 @@ final class RaftMessageStream {
         if (current == null || current.failure != null) {
             Stream next = new Stream();
             next.open(opener.apply(next));
-            current = next; // only now: before, it may not be written to
+            current = next; // publish the stream only after it is open
         }
         return current;
     }
 
-    private void answer(Frame frame) {
+    private void onResponse(Frame frame) {
         @Nullable Call call = calls.remove(frame.getCall());
         if (call == null) {
-            return; // given up in the meantime
+            return; // the call has already timed out or failed
         }
         bytesInFlight.addAndGet(-call.bytes());
         try {
-            Message answer = FrameTypes.parseAnswer(frame.getType(), frame.getMessage());
-            run(call.callback(), () -> call.callback().complete(answer, null));
+            Message response = FrameTypes.parseAnswer(frame.getType(), frame.getMessage());
+            run(call.callback(), () -> call.callback().complete(response, null));
         } catch (InvalidProtocolBufferException e) {
             run(call.callback(), () -> call.callback().complete(null, e));
         }
@@ -141,15 +150,15 @@ final class RaftMessageStream {
     }
 
     private void run(InvokeCallback callback, Runnable task) {
-        Executor own = callback.executor();
+        Executor executor = callback.executor();
         try {
-            (own == null ? callbacks : own).execute(task);
+            (executor == null ? callbacks : executor).execute(task);
         } catch (RejectedExecutionException e) {
-            callbacks.execute(task); // the group that asked is closing, and its threads are gone
+            callbacks.execute(task); // the group is closing and its executor has shut down
         }
     }
 
-    /** One stream while it lasts. */
+    /** One gRPC stream, from opening to termination. */
     private final class Stream implements StreamObserver<Frames> {
         private volatile @Nullable FrameSender sender;
         private volatile @Nullable StreamObserver<Frames> requests;
@@ -163,7 +172,7 @@ final class RaftMessageStream {
         FrameSender sender() {
             FrameSender opened = sender;
             if (opened == null) {
-                throw new IllegalStateException("not open yet");
+                throw new IllegalStateException("the stream is not open yet");
             }
             return opened;
         }
@@ -174,28 +183,29 @@ final class RaftMessageStream {
                 try {
                     opened.onCompleted();
                 } catch (IllegalStateException e) {
-                    // It ended by itself.
+                    // The stream has already terminated.
                 }
             }
-            ended(new RemotingException(name + ": closed"));
+            terminate(new RemotingException(name + ": the stream was closed"));
         }
 
         @Override
-        public void onNext(Frames answers) {
-            turns.handOver(() -> answers.getFramesList().forEach(RaftMessageStream.this::answer));
+        public void onNext(Frames responses) {
+            batcher.handOver(
+                    () -> responses.getFramesList().forEach(RaftMessageStream.this::onResponse));
         }
 
         @Override
         public void onError(Throwable cause) {
-            ended(new RemotingException(name + ": " + escaped(cause.getMessage()), cause));
+            terminate(new RemotingException(name + ": " + escapeFormat(cause.getMessage()), cause));
         }
 
         @Override
         public void onCompleted() {
-            ended(new RemotingException(name + ": the other side ended the stream"));
+            terminate(new RemotingException(name + ": the remote store ended the stream"));
         }
 
-        private void ended(Throwable cause) {
+        private void terminate(Throwable cause) {
             if (failure == null) {
                 failure = cause;
             }

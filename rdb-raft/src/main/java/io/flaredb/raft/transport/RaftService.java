@@ -42,123 +42,129 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Takes what other stores say to the groups of this one.
+ * The gRPC service that dispatches Raft requests from other stores to the local groups.
  *
- * <p>Each group takes entries one after the other, and beside them a few signs of life; votes,
- * which wait for the disk, have threads of their own. The library's remote administration is not
- * served.
+ * <p>Each group processes its appends serially, and a few heartbeats and ReadIndex requests
+ * concurrently with them. Votes wait for the disk and therefore use a separate pool. JRaft's remote
+ * administration service is not exposed.
  */
 public final class RaftService extends RaftGrpc.RaftImplBase implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RaftService.class);
 
-    private static final int VOTING_THREADS = 4;
+    private static final int VOTE_THREADS = 4;
 
-    /** A vote that finds the queue full is not answered: it will be asked for again. */
-    private static final int MAX_VOTES_WAITING = 16_384;
+    /** Vote requests beyond this limit are dropped. The candidate retries. */
+    private static final int MAX_QUEUED_VOTES = 16_384;
 
     /**
-     * Of a group: it may be held up, by a term that waits for the disk say, and the leader goes on
-     * to send them.
+     * The limit per group. It bounds the number of threads used when the leader keeps sending
+     * heartbeats to a blocked group, for example one that is persisting its term.
      */
-    private static final int SIGNS_OF_LIFE_AT_ONCE = 3;
+    private static final int MAX_CONCURRENT_HEARTBEATS = 3;
 
-    private static final int MAX_INSTALLING = 64;
+    private static final int MAX_CONCURRENT_INSTALLS = 64;
     private static final long IDLE_SECONDS = 30;
 
     private final SnapshotSource sender;
-    private final LeaseVoteGuard elections;
-    private final ThreadPoolExecutor voting = votingThreads();
+    private final LeaseVoteGuard voteGuard;
+    private final ThreadPoolExecutor votePool = createVotePool();
 
-    /** A replica that installs a snapshot holds its thread until it has everything. */
-    private final ThreadPoolExecutor installing;
+    /** Each snapshot install occupies a thread for the whole transfer. */
+    private final ThreadPoolExecutor installPool;
 
     private final AppendEntriesHandler entries = new AppendEntriesHandler(RaftScheduler::run);
     private final RpcProcessor<InstallSnapshotRequest> install;
-    private final RequestVoteRequestProcessor vote = new RequestVoteRequestProcessor(voting);
-    private final TimeoutNowRequestProcessor timeoutNow = new TimeoutNowRequestProcessor(voting);
+    private final RequestVoteRequestProcessor vote = new RequestVoteRequestProcessor(votePool);
+    private final TimeoutNowRequestProcessor timeoutNow = new TimeoutNowRequestProcessor(votePool);
     private final ReadIndexRequestProcessor readIndex =
             new ReadIndexRequestProcessor(RaftScheduler::run);
-    private final Map<String, Lanes> groups = new ConcurrentHashMap<>(); // by name
+    private final Map<String, GroupExecutors> groups =
+            new ConcurrentHashMap<>(); // keyed by group ID
     private volatile boolean closed;
-    private volatile boolean dropping; // since a frame was taken last
+    private volatile boolean dropping; // true from a dropped frame until the next accepted one
 
-    /** In which a group's own requests wait for each other, and nobody else's. */
-    private record Lanes(LimitedExecutor entries, LimitedExecutor signsOfLife) {}
+    /** The executors of one group, which isolate its requests from those of other groups. */
+    private record GroupExecutors(LimitedExecutor entries, LimitedExecutor heartbeats) {}
 
     /**
-     * @param sender answers who wants the records of a region
-     * @param elections the store's
+     * Creates the service.
+     *
+     * @param sender serves snapshot requests
+     * @param voteGuard the store's vote guard
      */
-    public RaftService(SnapshotSource sender, LeaseVoteGuard elections) {
+    public RaftService(SnapshotSource sender, LeaseVoteGuard voteGuard) {
         this(
                 sender,
-                elections,
+                voteGuard,
                 new ThreadPoolExecutor(
                         0,
-                        MAX_INSTALLING,
+                        MAX_CONCURRENT_INSTALLS,
                         IDLE_SECONDS,
                         TimeUnit.SECONDS,
                         new SynchronousQueue<>(),
                         threads("raft-install")));
     }
 
-    /** The same with a pool to install in, for tests of what happens when it is busy. */
-    RaftService(SnapshotSource sender, LeaseVoteGuard elections, ThreadPoolExecutor installing) {
+    /** Creates the service with a custom snapshot install pool, so that tests can saturate it. */
+    RaftService(SnapshotSource sender, LeaseVoteGuard voteGuard, ThreadPoolExecutor installPool) {
         this.sender = sender;
-        this.elections = elections;
-        this.installing = installing;
-        this.install = new InstallSnapshotRequestProcessor(installing);
+        this.voteGuard = voteGuard;
+        this.installPool = installPool;
+        this.install = new InstallSnapshotRequestProcessor(installPool);
     }
 
     @Override
-    public StreamObserver<Frames> replicate(StreamObserver<Frames> answers) {
-        return inbound(answers);
+    public StreamObserver<Frames> replicate(StreamObserver<Frames> responses) {
+        return inbound(responses);
     }
 
     @Override
-    public StreamObserver<Frames> heartbeat(StreamObserver<Frames> answers) {
-        return inbound(answers);
+    public StreamObserver<Frames> heartbeat(StreamObserver<Frames> responses) {
+        return inbound(responses);
     }
 
     @Override
     public void fetchRegion(
-            FetchRegionRequest request, StreamObserver<FetchRegionResponse> answers) {
-        sender.send(request, (ServerCallStreamObserver<FetchRegionResponse>) answers);
+            FetchRegionRequest request, StreamObserver<FetchRegionResponse> responses) {
+        sender.send(request, (ServerCallStreamObserver<FetchRegionResponse>) responses);
     }
 
-    /** Takes no more. */
+    /** Stops accepting vote and snapshot install requests. */
     @Override
     public void close() {
         closed = true;
-        voting.shutdown();
-        installing.shutdown();
+        votePool.shutdown();
+        installPool.shutdown();
     }
 
-    private StreamObserver<Frames> inbound(StreamObserver<Frames> answers) {
-        ((ServerCallStreamObserver<Frames>) answers)
-                .setOnCancelHandler(() -> {}); // without one, an answer to a gone stream throws
-        FrameSender out = new FrameSender(answers);
-        BatchingExecutor turns = new BatchingExecutor();
+    private StreamObserver<Frames> inbound(StreamObserver<Frames> responses) {
+        ((ServerCallStreamObserver<Frames>) responses)
+                // Without a cancel handler, responding on a cancelled stream throws.
+                .setOnCancelHandler(() -> {});
+        FrameSender out = new FrameSender(responses);
+        BatchingExecutor batcher = new BatchingExecutor();
         return new StreamObserver<>() {
-            private boolean over;
+            private boolean failed;
 
             @Override
             public void onNext(Frames frames) {
-                turns.handOver(() -> frames.getFramesList().forEach(this::take));
+                batcher.handOver(() -> frames.getFramesList().forEach(this::dispatch));
             }
 
-            private void take(Frame frame) {
-                if (over) {
+            private void dispatch(Frame frame) {
+                if (failed) {
                     return;
                 }
                 try {
-                    RaftService.this.take(frame, out);
+                    RaftService.this.dispatch(frame, out);
                 } catch (InvalidProtocolBufferException e) {
-                    LOG.warn("a store sent what is no request: {}", e.getMessage());
-                    over = true;
+                    LOG.warn("received a malformed Raft request: {}", e.getMessage());
+                    failed = true;
                     out.end();
-                    answers.onError(
-                            Status.INVALID_ARGUMENT.withDescription("no request").asException());
+                    responses.onError(
+                            Status.INVALID_ARGUMENT
+                                    .withDescription("malformed Raft request")
+                                    .asException());
                 }
             }
 
@@ -169,94 +175,100 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
 
             @Override
             public void onCompleted() {
-                if (!over) {
+                if (!failed) {
                     out.end();
-                    answers.onCompleted();
+                    responses.onCompleted();
                 }
             }
         };
     }
 
-    private void take(Frame frame, FrameSender out) throws InvalidProtocolBufferException {
+    private void dispatch(Frame frame, FrameSender out) throws InvalidProtocolBufferException {
         Message request = FrameTypes.parseRequest(frame.getType(), frame.getMessage());
-        RpcContext context = new Answering(frame, out);
+        RpcContext context = new ResponseContext(frame, out);
         try {
             switch (frame.getType()) {
                 case FRAME_TYPE_APPEND_ENTRIES ->
-                        takeEntries((AppendEntriesRequest) request, context);
+                        dispatchAppendEntries((AppendEntriesRequest) request, context);
                 case FRAME_TYPE_VOTE -> {
                     String group = ((RequestVoteRequest) request).getGroupId();
-                    hand(vote, new Voting(context, group, elections), request);
+                    submit(vote, new GuardedVoteContext(context, group, voteGuard), request);
                 }
-                case FRAME_TYPE_TRANSFER_VOTE -> hand(vote, context, request);
+                case FRAME_TYPE_TRANSFER_VOTE -> submit(vote, context, request);
                 case FRAME_TYPE_TIMEOUT_NOW -> {
-                    TimeoutNowRequest handOver = (TimeoutNowRequest) request;
-                    elections.handOver(handOver.getGroupId(), handOver.getTerm());
-                    hand(timeoutNow, context, request);
+                    TimeoutNowRequest transfer = (TimeoutNowRequest) request;
+                    voteGuard.handOver(transfer.getGroupId(), transfer.getTerm());
+                    submit(timeoutNow, context, request);
                 }
                 case FRAME_TYPE_READ_INDEX -> {
-                    ReadIndexRequest asked = (ReadIndexRequest) request;
-                    lanes(asked.getGroupId())
-                            .signsOfLife()
-                            .execute(() -> readIndex.handleRequest(context, asked));
+                    ReadIndexRequest read = (ReadIndexRequest) request;
+                    executorsOf(read.getGroupId())
+                            .heartbeats()
+                            .execute(() -> readIndex.handleRequest(context, read));
                 }
-                case FRAME_TYPE_INSTALL_SNAPSHOT -> takeSnapshot(request, context);
+                case FRAME_TYPE_INSTALL_SNAPSHOT -> dispatchInstallSnapshot(request, context);
                 case FRAME_TYPE_ERROR, FRAME_TYPE_UNSPECIFIED, UNRECOGNIZED ->
-                        throw new IllegalStateException("parsed as a request: " + frame.getType());
+                        throw new IllegalStateException(
+                                "unexpected request frame type: " + frame.getType());
             }
             dropping = false;
         } catch (RejectedExecutionException e) {
-            // Once, not for each: what it follows from must stay in sight.
+            // Log once per overload, so that the warnings do not bury its cause.
             if (!dropping && !closed) {
                 dropping = true;
-                LOG.warn("too much waits: a {} is dropped, and more", frame.getType());
+                LOG.warn(
+                        "dropping Raft requests because the queue is full, starting with a {}",
+                        frame.getType());
             }
         }
     }
 
-    private void takeEntries(AppendEntriesRequest request, RpcContext context) {
-        elections.heard(request.getGroupId());
-        Lanes lanes = lanes(request.getGroupId());
-        (FrameTypes.isHeartbeat(request) ? lanes.signsOfLife() : lanes.entries())
+    private void dispatchAppendEntries(AppendEntriesRequest request, RpcContext context) {
+        voteGuard.heard(request.getGroupId());
+        GroupExecutors executors = executorsOf(request.getGroupId());
+        (FrameTypes.isHeartbeat(request) ? executors.heartbeats() : executors.entries())
                 .execute(() -> entries.handleRequest(context, request));
     }
 
-    private Lanes lanes(String group) {
+    private GroupExecutors executorsOf(String group) {
         return groups.computeIfAbsent(
                 group,
                 name ->
-                        new Lanes(
+                        new GroupExecutors(
                                 new LimitedExecutor(1),
-                                new LimitedExecutor(SIGNS_OF_LIFE_AT_ONCE)));
+                                new LimitedExecutor(MAX_CONCURRENT_HEARTBEATS)));
     }
 
-    /** One too many is told so: whoever asks waits for the answer as long as a copy may take. */
-    private void takeSnapshot(Message request, RpcContext context) {
+    /**
+     * Dispatches an InstallSnapshot request, or responds with EBUSY if the pool is full. The
+     * request must not be dropped, because the leader's timeout for it is very long.
+     */
+    private void dispatchInstallSnapshot(Message request, RpcContext context) {
         try {
-            hand(install, context, request);
+            submit(install, context, request);
         } catch (RejectedExecutionException e) {
             context.sendResponse(
                     ErrorResponse.newBuilder()
                             .setErrorCode(RaftError.EBUSY.getNumber())
-                            .setErrorMsg("as many regions are being copied as may be")
+                            .setErrorMsg("too many snapshot installs are in progress")
                             .build());
         }
     }
 
-    @SuppressWarnings("unchecked") // the frame's type says which
-    private static <T> void hand(RpcProcessor<T> processor, RpcContext context, Message request) {
+    @SuppressWarnings("unchecked") // the frame type determines the request class
+    private static <T> void submit(RpcProcessor<T> processor, RpcContext context, Message request) {
         Executor executor = processor.executor();
         executor.execute(() -> processor.handleRequest(context, (T) request));
     }
 
-    private static ThreadPoolExecutor votingThreads() {
+    private static ThreadPoolExecutor createVotePool() {
         ThreadPoolExecutor pool =
                 new ThreadPoolExecutor(
-                        VOTING_THREADS,
-                        VOTING_THREADS,
+                        VOTE_THREADS,
+                        VOTE_THREADS,
                         IDLE_SECONDS,
                         TimeUnit.SECONDS,
-                        new LinkedBlockingQueue<>(MAX_VOTES_WAITING),
+                        new LinkedBlockingQueue<>(MAX_QUEUED_VOTES),
                         threads("raft-votes"));
         pool.allowCoreThreadTimeOut(true);
         return pool;
@@ -266,21 +278,21 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
         return Thread.ofPlatform().daemon().name(name + "-", 1).factory();
     }
 
-    /** Where the answer to a request goes. */
-    private record Answering(Frame request, FrameSender out) implements RpcContext {
+    /** Sends the response to a request on the stream that delivered it. */
+    private record ResponseContext(Frame request, FrameSender out) implements RpcContext {
         @Override
-        public void sendResponse(Object answer) {
+        public void sendResponse(Object response) {
             out.send(
                     Frame.newBuilder()
                             .setCall(request.getCall())
-                            .setType(FrameTypes.ofAnswer(request.getType(), answer))
-                            .setMessage(((Message) answer).toByteString())
+                            .setType(FrameTypes.ofAnswer(request.getType(), response))
+                            .setMessage(((Message) response).toByteString())
                             .build());
         }
 
         @Override
         public @Nullable Connection getConnection() {
-            return null; // only the library's processor of entries asks
+            return null; // used only by JRaft's AppendEntries processor, which is replaced
         }
 
         @Override
@@ -289,20 +301,21 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
         }
     }
 
-    /** Does not tell a candidate of a vote that it was given while there is a leader. */
-    private record Voting(RpcContext candidate, String group, LeaseVoteGuard elections)
+    /** Turns a granted vote into a rejection if the group has an active leader. */
+    private record GuardedVoteContext(RpcContext candidate, String group, LeaseVoteGuard voteGuard)
             implements RpcContext {
         @Override
-        public void sendResponse(Object answer) {
-            // Only now: what the leader was answered before the vote was given is known by now.
-            boolean isVoid =
-                    answer instanceof RequestVoteResponse vote
+        public void sendResponse(Object response) {
+            // Check after the vote, so that every earlier response to the leader is taken into
+            // account.
+            boolean violatesLease =
+                    response instanceof RequestVoteResponse vote
                             && vote.getGranted()
-                            && elections.hasLeader(group);
+                            && voteGuard.hasLeader(group);
             candidate.sendResponse(
-                    isVoid
-                            ? ((RequestVoteResponse) answer).toBuilder().setGranted(false).build()
-                            : answer);
+                    violatesLease
+                            ? ((RequestVoteResponse) response).toBuilder().setGranted(false).build()
+                            : response);
         }
 
         @Override

@@ -4,14 +4,16 @@ import io.flaredb.shaded.jraft.entity.EnumOutter.EntryType;
 import io.flaredb.shaded.jraft.entity.RaftOutter.EntryMeta;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
 
-/** The entry that ends a replica's membership, on its way to that replica. */
+/** Detects requests that would send a peer the uncommitted configuration entry that removes it. */
 final class RemovalNotice {
     private RemovalNotice() {}
 
     /**
-     * Whether the entry may still be lost to all others. A leader sends it before it is on its own
-     * disk; were it to die then, the removed replica alone would have it, could not be elected, and
-     * would refuse its vote, which is needed still, to everybody whose log is shorter.
+     * Returns whether the request contains an uncommitted entry that removes its recipient.
+     *
+     * <p>A leader sends entries before they are durable locally. If it crashed at that point, only
+     * the removed peer might have the entry. That peer could not be elected, and it would deny its
+     * vote, which is still required, to every candidate with a shorter log.
      */
     static boolean isPremature(AppendEntriesRequest entries) {
         long index = entries.getPrevLogIndex();
@@ -19,7 +21,8 @@ final class RemovalNotice {
             index++;
             if (index > entries.getCommittedIndex()
                     && entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION
-                    && entry.getOldPeersCount() == 0 // else those still have a say
+                    // in a joint configuration, old peers still vote
+                    && entry.getOldPeersCount() == 0
                     && !entry.getPeersList().contains(entries.getPeerId())) {
                 return true;
             }

@@ -4,8 +4,11 @@ import io.flaredb.proto.raft.FetchRegionRequest;
 import io.flaredb.proto.raft.FetchRegionResponse;
 import io.grpc.stub.ServerCallStreamObserver;
 
-/** Sends the records of a region to a replica that starts anew. */
+/** Serves snapshots to replicas that cannot catch up from the log. */
 public interface SnapshotSource {
-    /** Must not block; ends the stream in any case. */
-    void send(FetchRegionRequest request, ServerCallStreamObserver<FetchRegionResponse> answers);
+    /**
+     * Starts sending a snapshot. The implementation must not block and must always terminate the
+     * response stream.
+     */
+    void send(FetchRegionRequest request, ServerCallStreamObserver<FetchRegionResponse> responses);
 }

@@ -22,60 +22,66 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** The connection to one store: a stream for entries, another for signs of life. Thread-safe. */
+/**
+ * The connection to one remote store. It has one stream for entries and snapshot installs, and
+ * another for heartbeats, votes and ReadIndex requests. Thread-safe.
+ */
 final class StoreConnection {
-    /** gRPC waits ever longer before it connects again, up to two minutes: far too long for us. */
-    private static final long SHORTEST_RECONNECT_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
+    /**
+     * The minimum interval between resets of gRPC's reconnect backoff, which otherwise grows to two
+     * minutes.
+     */
+    private static final long MIN_RECONNECT_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
 
-    /** So long a link is kept though it be broken: the next may be no better. */
-    private static final long LEAST_AGE_NANOS = TimeUnit.SECONDS.toNanos(1);
+    /** A broken connection is kept at least this long, because its replacement may fail too. */
+    private static final long MIN_LIFETIME_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     private final HostAndPort address;
     private final ManagedChannel channel;
     private final RaftGrpc.RaftStub stub;
     private final RaftMessageStream entries;
-    private final RaftMessageStream signsOfLife;
-    private final long madeNanos = System.nanoTime();
+    private final RaftMessageStream heartbeats;
+    private final long createdNanos = System.nanoTime();
     private final AtomicLong lastReconnectNanos = new AtomicLong(System.nanoTime());
     private volatile boolean broken;
 
     StoreConnection(long storeId, HostAndPort address, ManagedChannel channel, Executor callbacks) {
         this.address = address;
         this.channel = channel;
-        this.stub = RaftGrpc.newStub(ClientInterceptors.intercept(channel, new Noting()));
+        this.stub = RaftGrpc.newStub(ClientInterceptors.intercept(channel, new PanicDetector()));
         String name = "store " + Long.toUnsignedString(storeId) + " at " + address;
         this.entries = new RaftMessageStream(name, stub::replicate, callbacks);
-        this.signsOfLife = new RaftMessageStream(name, stub::heartbeat, callbacks);
+        this.heartbeats = new RaftMessageStream(name, stub::heartbeat, callbacks);
     }
 
-    /** Whether it leads there, and may be used. */
-    boolean isTo(HostAndPort there) {
-        return address.equals(there)
-                && !(broken && System.nanoTime() - madeNanos > LEAST_AGE_NANOS);
+    /** Returns whether this connection is to the given address and does not need to be replaced. */
+    boolean isTo(HostAndPort target) {
+        return address.equals(target)
+                && !(broken && System.nanoTime() - createdNanos > MIN_LIFETIME_NANOS);
     }
 
     RaftGrpc.RaftStub stub() {
-        reconnectSoon();
+        resetBackoffIfDue();
         return stub;
     }
 
     /** See {@link RaftMessageStream#call}. */
     void call(FrameType type, Message request, InvokeCallback callback, long timeoutMillis)
             throws RemotingException {
-        reconnectSoon();
-        (FrameTypes.isUrgent(request) ? signsOfLife : entries)
+        resetBackoffIfDue();
+        (FrameTypes.isUrgent(request) ? heartbeats : entries)
                 .call(type, request, callback, timeoutMillis);
     }
 
     void sweep(long nowNanos) {
         entries.sweep(nowNanos);
-        signsOfLife.sweep(nowNanos);
+        heartbeats.sweep(nowNanos);
     }
 
-    /** Another one takes its place; copies of regions that are under way go on. */
+    /** Shuts down a connection that is being replaced. Snapshot transfers in progress continue. */
     void retire() {
         entries.close();
-        signsOfLife.close();
+        heartbeats.close();
         channel.shutdown();
     }
 
@@ -84,16 +90,16 @@ final class StoreConnection {
         channel.shutdownNow();
     }
 
-    /** To be called once it is closed; returns when that is done, or the time is over. */
+    /** Waits until the closed channel has terminated or the timeout has expired. */
     void awaitEnd(long nanos) throws InterruptedException {
         channel.awaitTermination(nanos, TimeUnit.NANOSECONDS);
     }
 
-    private void reconnectSoon() {
+    private void resetBackoffIfDue() {
         if (channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
             long last = lastReconnectNanos.get();
             long now = System.nanoTime();
-            if (now - last >= SHORTEST_RECONNECT_NANOS
+            if (now - last >= MIN_RECONNECT_INTERVAL_NANOS
                     && lastReconnectNanos.compareAndSet(last, now)) {
                 channel.resetConnectBackoff();
             }
@@ -101,35 +107,35 @@ final class StoreConnection {
     }
 
     /**
-     * Notes whether the channel may have ended for good: gRPC gives one up whose own work fails,
-     * say for want of a thread, and from then on ends each call at once (grpc/grpc-java issue
-     * 6421).
+     * Detects a channel that has failed permanently. After an internal error, such as a failure to
+     * create a thread, gRPC enters panic mode and fails every call immediately (grpc/grpc-java
+     * issue 6421).
      */
-    private final class Noting implements ClientInterceptor {
+    private final class PanicDetector implements ClientInterceptor {
         @Override
         public <Q, A> ClientCall<Q, A> interceptCall(
                 MethodDescriptor<Q, A> method, CallOptions options, Channel next) {
             return new SimpleForwardingClientCall<>(next.newCall(method, options)) {
                 @Override
-                public void start(Listener<A> answers, Metadata headers) {
-                    super.start(noting(answers), headers);
+                public void start(Listener<A> listener, Metadata headers) {
+                    super.start(detectPanic(listener), headers);
                 }
             };
         }
 
-        private <A> ClientCall.Listener<A> noting(ClientCall.Listener<A> answers) {
-            return new SimpleForwardingClientCallListener<>(answers) {
-                private boolean greeted;
+        private <A> ClientCall.Listener<A> detectPanic(ClientCall.Listener<A> listener) {
+            return new SimpleForwardingClientCallListener<>(listener) {
+                private boolean headersReceived;
 
                 @Override
                 public void onHeaders(Metadata headers) {
-                    greeted = true;
+                    headersReceived = true;
                     super.onHeaders(headers);
                 }
 
                 @Override
                 public void onClose(Status status, Metadata trailers) {
-                    if (!greeted && status.getCode() == Status.Code.INTERNAL) {
+                    if (!headersReceived && status.getCode() == Status.Code.INTERNAL) {
                         broken = true;
                     }
                     super.onClose(status, trailers);

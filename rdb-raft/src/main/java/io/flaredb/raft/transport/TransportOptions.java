@@ -6,17 +6,17 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntSupplier;
 
 /**
- * A group's options, and the way from there to its store's connections: the library makes the
- * client of a group by itself and hands it nothing but these.
+ * JRaft node options that also carry the store's transport state. JRaft creates each group's RPC
+ * client itself and passes it only these options.
  */
 public final class TransportOptions extends NodeOptions {
     /**
-     * A request to install a snapshot is answered when the region is copied, which takes as long as
-     * there is data. Given up and sent again, it would make the follower begin anew, with a newer
-     * snapshot, and never come to an end. A follower that is gone needs no limit: its connection
-     * breaks, or is found dead, and that fails the call.
+     * The InstallSnapshot timeout, which is effectively unlimited. The response arrives after the
+     * whole transfer, whose duration depends on the region size. A retry after a timeout would
+     * restart the transfer with a newer snapshot and might never finish. If the follower dies, the
+     * connection failure fails the call.
      */
-    private static final Duration LONGEST_COPY = Duration.ofDays(1);
+    private static final Duration INSTALL_SNAPSHOT_TIMEOUT = Duration.ofDays(1);
 
     private final ConnectionPool links;
     private final LeaseVoteGuard elections;
@@ -24,9 +24,12 @@ public final class TransportOptions extends NodeOptions {
     private final IntSupplier catchUpMargin;
 
     /**
-     * @param elections the store's
-     * @param installing how many followers are being sent the records at present: counted here
-     * @param catchUpMargin how many entries a new replica may be behind when it begins to vote
+     * Creates the options of one group.
+     *
+     * @param elections the store's vote guard
+     * @param installing the number of holds that delay log compaction; the transport updates it
+     * @param catchUpMargin supplies the number of entries by which a new replica may lag when it
+     *     becomes a voter
      */
     public TransportOptions(
             ConnectionPool links,
@@ -37,10 +40,13 @@ public final class TransportOptions extends NodeOptions {
         this.elections = elections;
         this.installing = installing;
         this.catchUpMargin = catchUpMargin;
-        setRpcInstallSnapshotTimeout((int) LONGEST_COPY.toMillis());
+        setRpcInstallSnapshotTimeout((int) INSTALL_SNAPSHOT_TIMEOUT.toMillis());
     }
 
-    /** Asked for each time that the library begins to wait for a new replica. */
+    /**
+     * Returns the current margin. JRaft calls this method each time it starts waiting for a new
+     * replica to catch up.
+     */
     @Override
     public int getCatchupMargin() {
         return catchUpMargin.getAsInt();

@@ -1,8 +1,8 @@
 /**
- * How stores talk to each other about their groups: two gRPC streams per pair of stores, one for
- * entries and one for heartbeats and votes, shared by all groups.
+ * The Raft transport between stores. All groups share two gRPC streams per destination store: one
+ * for entries and one for heartbeats and votes.
  *
- * <p>Nothing here blocks a network thread: frames are only taken apart there and handed on.
+ * <p>Network threads only parse and dispatch frames; they never block.
  */
 @NullMarked
 package io.flaredb.raft.transport;

@@ -12,8 +12,8 @@ import java.util.concurrent.Semaphore;
 import org.awaitility.Awaitility;
 
 /**
- * A process with one replica that proposes, and says what was acknowledged, until it is killed or
- * nobody listens.
+ * A child process that runs one replica, proposes writes and prints each acknowledgement. It runs
+ * until it is killed or its standard output is closed.
  */
 final class KilledReplica {
     private static final int IN_FLIGHT = 64;
@@ -32,16 +32,16 @@ final class KilledReplica {
                     .atMost(TestCluster.DEADLINE)
                     .until(() -> group.state().role() == GroupState.Role.LEADER);
             System.out.println("term " + group.state().term());
-            Semaphore room = new Semaphore(IN_FLIGHT);
+            Semaphore permits = new Semaphore(IN_FLIGHT);
             for (int i = first; !System.out.checkError(); i++) {
-                room.acquire();
+                permits.acquire();
                 int n = i;
                 group.propose(PutMachine.put("k" + n, "v" + n))
                         .whenComplete((index, failure) -> {
                             if (failure == null) {
                                 System.out.println("put " + n);
                             }
-                            room.release();
+                            permits.release();
                         });
             }
         }

@@ -19,7 +19,7 @@ class KilledReplicaTest {
     @TempDir Path dir;
 
     @Test
-    void losesNothingItHasAcknowledgedNorItsTerm() throws IOException {
+    void keepsAcknowledgedWritesAndTermAfterKill() throws IOException {
         TestCluster cluster = new TestCluster(dir, 500);
         Set<Integer> acknowledged = new HashSet<>();
         long term = 0;
@@ -39,7 +39,7 @@ class KilledReplicaTest {
         }
     }
 
-    /** Runs a replica until it has acknowledged enough, then kills it. Returns its term. */
+    /** Runs a replica until it has acknowledged enough writes, kills it, and returns its term. */
     private long run(long clusterId, int first, Set<Integer> acknowledged) throws IOException {
         Process process =
                 new ProcessBuilder(
@@ -48,9 +48,10 @@ class KilledReplicaTest {
                                                 .toString(),
                                         "--enable-native-access=ALL-UNNAMED",
                                         "-Xmx256m",
-                                        "-XX:TieredStopAtLevel=1", // it lives for seconds
-                                        // RocksDB unpacks its library there; a killed process
-                                        // leaves it.
+                                        // The process is short-lived. RocksDB extracts its native
+                                        // library to java.io.tmpdir, and a killed process does not
+                                        // delete it.
+                                        "-XX:TieredStopAtLevel=1",
                                         "-Djava.io.tmpdir=" + dir,
                                         "-cp",
                                         System.getProperty("java.class.path"),
@@ -62,15 +63,15 @@ class KilledReplicaTest {
                         .start();
         long term = 0;
         int before = acknowledged.size();
-        try (BufferedReader said = process.inputReader()) {
-            for (String line = said.readLine(); line != null; line = said.readLine()) {
+        try (BufferedReader output = process.inputReader()) {
+            for (String line = output.readLine(); line != null; line = output.readLine()) {
                 if (line.startsWith("term ")) {
                     term = Long.parseLong(line.substring("term ".length()));
                 } else if (line.startsWith("put ")) {
                     acknowledged.add(Integer.parseInt(line.substring("put ".length())));
                 }
                 if (acknowledged.size() - before >= PUTS_PER_ROUND) {
-                    // By its handle: the process's own method would close the pipe unread.
+                    // Use the handle: Process.destroyForcibly() would discard unread output.
                     process.toHandle().destroyForcibly();
                 }
             }

@@ -9,7 +9,10 @@ import io.flaredb.raft.RaftPeer;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
-/** A leader that has asked another one to take over must not trust its lease any more. */
+/**
+ * Verifies the tracking of leadership transfers, which disable lease reads for the rest of the
+ * term.
+ */
 class LeaderTransfersTest {
     private static final RaftPeer SELF = new RaftPeer(1, 1);
     private static final RaftPeer OTHER = new RaftPeer(2, 2);
@@ -24,7 +27,7 @@ class LeaderTransfersTest {
     }
 
     @Test
-    void countFromBeforeTheOtherIsAskedToTheEndOfTheTerm() {
+    void tracksTransferFromRequestUntilEndOfTerm() {
         assertThat(transfers.wereAskedForIn(3)).isFalse();
         CompletableFuture<Void> transfer =
                 transfers.begin(
@@ -34,22 +37,26 @@ class LeaderTransfersTest {
                             assertThat(transfers.wereAskedForIn(3)).isTrue();
                             return null;
                         });
-        transfers.see(ledBy(SELF, 3)); // it has given up waiting, but the other may be elected yet
+        // The transfer timed out, but the target can still be elected.
+        transfers.see(ledBy(SELF, 3));
         assertThat(transfer.exceptionNow()).isInstanceOf(RaftOutcomeUnknownException.class);
         assertThat(transfers.wereAskedForIn(3)).isTrue();
         assertThat(transfers.wereAskedForIn(4)).isFalse();
     }
 
     @Test
-    void doNotCountIfNobodyWasAsked() {
-        CompletableFuture<Void> refused =
-                transfers.begin(OTHER, 3, () -> new GroupBusyException("members are changing"));
-        assertThat(refused).isCompletedExceptionally();
+    void ignoresRejectedTransfer() {
+        CompletableFuture<Void> rejected =
+                transfers.begin(
+                        OTHER,
+                        3,
+                        () -> new GroupBusyException("a configuration change is in progress"));
+        assertThat(rejected).isCompletedExceptionally();
         assertThat(transfers.wereAskedForIn(3)).isFalse();
     }
 
     @Test
-    void areDoneWhenTheOtherLeads() {
+    void completesWhenTargetBecomesLeader() {
         CompletableFuture<Void> transfer = transfers.begin(OTHER, 3, () -> null);
         transfers.see(new GroupState(GroupState.Role.FOLLOWER, null, 4));
         assertThat(transfer).isNotDone();

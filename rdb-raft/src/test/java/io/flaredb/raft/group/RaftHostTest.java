@@ -16,7 +16,7 @@ class RaftHostTest {
     @TempDir Path dir;
 
     @Test
-    void aNewReplicaVotesOnlyWithTheLastChangeOfMembersInItsLog() {
+    void catchUpMarginRequiresLatestConfigurationEntry() {
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL)) {
             RaftLog log = engine.replicas().log(new RegionId(1));
             assertThat(RaftHost.catchUpMargin(log)).isZero();

@@ -16,39 +16,40 @@ import org.junit.jupiter.api.io.TempDir;
 class SendingThreadsTest {
     @TempDir Path dir;
 
-    /** Whoever sends something asks where to. */
-    private static final class Addresses extends ConcurrentHashMap<Long, HostAndPort> {
+    /** Records the threads that send messages: every send looks up the destination's address. */
+    private static final class RecordingAddresses extends ConcurrentHashMap<Long, HostAndPort> {
         private static final long serialVersionUID = 1;
 
-        private final transient Queue<String> askedBy = new ConcurrentLinkedQueue<>();
+        private final transient Queue<String> lookupThreads = new ConcurrentLinkedQueue<>();
 
         @Override
         public @Nullable HostAndPort get(Object storeId) {
-            askedBy.add(Thread.currentThread().getName());
+            lookupThreads.add(Thread.currentThread().getName());
             return super.get(storeId);
         }
     }
 
     @Test
-    void noThreadIsWokenToSendAnEntry() {
+    void sendsEntriesOnTheAppendingWorker() {
         int writes = 50;
-        Addresses addresses = new Addresses();
+        RecordingAddresses addresses = new RecordingAddresses();
         try (TestCluster cluster = new TestCluster(dir, 1_000_000)) {
             for (long id = 1; id <= 3; id++) {
-                Path folder = dir.resolve("store" + id);
-                cluster.stores.put(id, new TestStore(folder, cluster.options(id), addresses));
+                Path dataDirectory = dir.resolve("store" + id);
+                cluster.stores.put(
+                        id, new TestStore(dataDirectory, cluster.options(id), addresses));
             }
             cluster.startAll(TestCluster.REGION, 1, 2, 3);
             cluster.keepLeader();
             cluster.put("first", "x");
-            addresses.askedBy.clear();
+            addresses.lookupThreads.clear();
             for (int i = 0; i < writes; i++) {
                 cluster.put("key" + i, "x");
             }
-            assertThat(addresses.askedBy)
-                    .filteredOn(thread -> thread.startsWith("raft-queues-"))
+            assertThat(addresses.lookupThreads)
+                    .filteredOn(thread -> thread.startsWith("raft-worker-"))
                     .hasSizeGreaterThanOrEqualTo(writes);
-            assertThat(addresses.askedBy)
+            assertThat(addresses.lookupThreads)
                     .filteredOn(thread -> thread.startsWith("raft-shared-"))
                     .hasSizeLessThan(writes / 2);
         }

@@ -47,7 +47,7 @@ class SingleReplicaTest {
     }
 
     @Test
-    void leadsItselfAndAppliesWhatIsProposed() {
+    void electsItselfAndAppliesProposals() {
         RaftGroup<Long> group = cluster.leader();
         long first = group.propose(PutMachine.put("a", "1")).join();
         long second = group.propose(PutMachine.put("a", "2")).join();
@@ -57,15 +57,16 @@ class SingleReplicaTest {
     }
 
     @Test
-    void readsWithAndWithoutAsking() {
+    void servesReadIndexAndLeaseReads() {
         long index = cluster.leader().propose(PutMachine.put("a", "1")).join();
-        for (RaftGroup.Consistency how : RaftGroup.Consistency.values()) {
-            assertThat(cluster.leader().readIndex(how).join()).isGreaterThanOrEqualTo(index);
+        for (RaftGroup.Consistency consistency : RaftGroup.Consistency.values()) {
+            assertThat(cluster.leader().readIndex(consistency).join())
+                    .isGreaterThanOrEqualTo(index);
         }
     }
 
     @Test
-    void isCurrentAsLongAsItLeads() {
+    void allowsLocalReadsWhileLeader() {
         RaftGroup<Long> group = cluster.leader();
         assertThat(group.isCurrent()).isTrue();
         restart();
@@ -74,7 +75,7 @@ class SingleReplicaTest {
     }
 
     @Test
-    void keepsEverythingOverARestart() {
+    void keepsDataAcrossRestart() {
         cluster.putMany("k", 500, "v");
         long term = cluster.leader().state().term();
         restart();
@@ -84,7 +85,7 @@ class SingleReplicaTest {
     }
 
     @Test
-    void cutsTheLogBehindTheSnapshotBeforeTheLast() {
+    void compactsLogUpToPreviousSnapshot() {
         cluster.putMany("a", 200, "v");
         cluster.leader().snapshot().join();
         cluster.putMany("b", 200, "v");
@@ -99,9 +100,10 @@ class SingleReplicaTest {
     }
 
     @Test
-    void givesBackAllThatIsAppliedWhenTheLogIsCutAgainAndAgain() {
+    void releasesAllAppliedEntriesAfterRepeatedSnapshots() {
         cluster.putMany("a", 200, "v");
-        for (int i = 0; i < 3; i++) { // notes the snapshot, cuts, gives up what was cut off
+        // The snapshots save the metadata, compact the log, and release the compacted entries.
+        for (int i = 0; i < 3; i++) {
             cluster.leader().snapshot().join();
         }
         await().atMost(TestCluster.DEADLINE).until(() -> log().read(200) == null);
@@ -111,7 +113,7 @@ class SingleReplicaTest {
     }
 
     @Test
-    void cutsTheLogThoughItIsStartedAnewMoreOftenThanCuttingIsDue() {
+    void compactsLogDespiteFrequentRestarts() {
         cluster.close();
         cluster = new TestCluster(dir, 300);
         cluster.startAll(TestCluster.REGION, 1);
@@ -122,22 +124,22 @@ class SingleReplicaTest {
         await().atMost(TestCluster.DEADLINE).until(() -> log().firstIndex() > 200);
     }
 
-    private void putBeforeAndAfterARestart(int each) {
-        cluster.putMany("a", each, "v");
+    private void putBeforeAndAfterARestart(int count) {
+        cluster.putMany("a", count, "v");
         flushAndRestart();
-        cluster.putMany("a", each, "v");
+        cluster.putMany("a", count, "v");
     }
 
-    /** So that nothing is applied again. */
+    /** Flushes first, so that no entry is replayed after the restart. */
     private void flushAndRestart() {
         cluster.store(1).engine.replicas().flush();
         restart();
     }
 
     @Test
-    void aStateMachineThatThrowsIsFatal() {
+    void stateMachineExceptionIsFatal() {
         RaftGroup<Long> group = cluster.leader();
-        assertThatThrownBy(() -> group.propose(PutMachine.put("fail", "on purpose")).join())
+        assertThatThrownBy(() -> group.propose(PutMachine.put("fail", "injected failure")).join())
                 .isInstanceOf(CompletionException.class)
                 .hasCauseInstanceOf(RaftOutcomeUnknownException.class);
         await().atMost(TestCluster.DEADLINE).until(() -> !cluster.store(1).fatal.isEmpty());
@@ -145,9 +147,9 @@ class SingleReplicaTest {
                 .hasCauseInstanceOf(ClosedException.class);
     }
 
-    /** Its next entries would be taken for those that were applied once, and never be answered. */
+    /** New entries would reuse applied indexes, so they would be skipped and never acknowledged. */
     @Test
-    void aLogThatHasLostItsEndIsFatal() {
+    void lossOfAppliedLogSuffixIsFatal() {
         cluster.putMany("a", 20, "v");
         cluster.store(1).engine.replicas().flush();
         log().truncateSuffix(log().lastIndex() - 10);
@@ -162,7 +164,7 @@ class SingleReplicaTest {
     }
 
     @Test
-    void everyProposalEndsThoughTheReplicaIsClosedMeanwhile() throws InterruptedException {
+    void completesEveryProposalDuringConcurrentClose() throws InterruptedException {
         for (int i = 0; i < 30; i++) {
             RaftGroup<Long> group = cluster.leader();
             Queue<CompletableFuture<Long>> outcomes = new ConcurrentLinkedQueue<>();
@@ -186,7 +188,7 @@ class SingleReplicaTest {
     }
 
     @Test
-    void refusesEverythingOnceItIsClosed() {
+    void rejectsOperationsAfterClose() {
         RaftGroup<Long> group = cluster.leader();
         group.close();
         assertThatThrownBy(() -> group.propose(PutMachine.put("a", "1")).join())

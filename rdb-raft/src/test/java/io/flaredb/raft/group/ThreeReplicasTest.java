@@ -68,7 +68,7 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void allHoldWhatIsProposedAndOnlyTheLeaderTakesProposals() {
+    void replicatesWritesAndRejectsProposalsOnFollowers() {
         startThree();
         cluster.put("a", "1");
         for (long id = 1; id <= 3; id++) {
@@ -82,7 +82,7 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void onlyWhoHasProposedAnEntryKnowsWhatItWasMadeOf() {
+    void onlyProposerSeesDecodedEntry() {
         startThree();
         RaftGroup<Long> leader = cluster.leader();
         leader.propose(PutMachine.put("a", "1"), "a put").join();
@@ -94,7 +94,7 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void whatAnEntryWasMadeOfIsNotTakenForThatOfAnother() {
+    void decodedFormIsNotUsedForDifferentEntry() {
         startThree();
         byte[] bytes = PutMachine.put("a", "1");
         Proposal<Long> proposal = new Proposal<>(cluster.leader(), bytes, "a put");
@@ -103,7 +103,7 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void aFollowerReadsWhatTheLeaderHasAnswered() {
+    void followerReadSeesAcknowledgedWrites() {
         startThree();
         RaftGroup<Long> follower = cluster.group(followerId());
         await().atMost(TestCluster.DEADLINE).until(() -> follower.state().leader() != null);
@@ -115,7 +115,7 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void votesAndTermsAreOnDisk() {
+    void persistsTermAndVoteOnQuorum() {
         startThree();
         cluster.put("a", "1");
         RaftGroup<Long> leader = cluster.leader();
@@ -131,7 +131,7 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void goesOnWithoutItsLeaderAndTakesItBack() {
+    void survivesLeaderLossAndRejoin() {
         startThree();
         cluster.putMany("before", 300, "v");
         cluster.electAfter(TestCluster.QUICK.electionTimeout());
@@ -144,7 +144,7 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void losesNothingWhenAllStop() {
+    void keepsDataAcrossFullClusterRestart() {
         startThree();
         cluster.putMany("k", 300, "v");
         for (long id = 1; id <= 3; id++) {
@@ -156,7 +156,7 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void neitherWritesNorReadsWithoutAMajority() {
+    void rejectsReadsAndWritesWithoutQuorum() {
         startThree();
         cluster.put("a", "1");
         RaftGroup<Long> leader = cluster.leader();
@@ -172,13 +172,13 @@ class ThreeReplicasTest {
                 .until(() -> leader.state().role() == GroupState.Role.FOLLOWER);
         assertThatThrownBy(() -> leader.propose(PutMachine.put("a", "2")).join())
                 .hasCauseInstanceOf(NotLeaderException.class);
-        long back = leader.self().storeId() == 1 ? 2 : 1;
-        cluster.open(back).start(TestCluster.REGION, back, RaftConfiguration.UNKNOWN);
+        long restarted = leader.self().storeId() == 1 ? 2 : 1;
+        cluster.open(restarted).start(TestCluster.REGION, restarted, RaftConfiguration.UNKNOWN);
         cluster.put("a", "3");
     }
 
     @Test
-    void handsLeadershipOver() {
+    void transfersLeadership() {
         startThree();
         cluster.put("a", "1");
         for (int i = 0; i < 3; i++) {
@@ -194,14 +194,14 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void aClosingLeaderHandsOverFirst() {
+    void leaderTransfersLeadershipOnClose() {
         startThree();
         cluster.put("a", "1");
         RaftGroup<Long> old = cluster.leader();
         long term = old.state().term();
         cluster.stop(old.self().storeId());
         cluster.put("a", "2");
-        // One that had to wait for the election timeout might need more than one term.
+        // An election after a timeout could take more than one term.
         assertThat(cluster.leader().state().term()).isEqualTo(term + 1);
     }
 
@@ -221,9 +221,9 @@ class ThreeReplicasTest {
                             }
                         });
         await().atMost(TestCluster.DEADLINE).until(() -> written.get() > 50);
-        changing(leader -> leader.addPeer(TestCluster.peer(4)));
+        changeWithRetry(leader -> leader.addPeer(TestCluster.peer(4)));
         long removed = followerId();
-        changing(leader -> leader.removePeer(TestCluster.peer(removed)));
+        changeWithRetry(leader -> leader.removePeer(TestCluster.peer(removed)));
         int soFar = written.get();
         await().atMost(TestCluster.DEADLINE).until(() -> written.get() > soFar + 50);
         stop.set(true);
@@ -236,16 +236,19 @@ class ThreeReplicasTest {
         assertThat(cluster.contents(4)).hasSize(written.get() + 1);
     }
 
-    private interface Change {
-        CompletableFuture<Void> by(RaftGroup<Long> leader);
+    private interface ConfigurationChange {
+        CompletableFuture<Void> submitTo(RaftGroup<Long> leader);
     }
 
-    /** Asks until it is done: another change, or a change of leaders, may be in the way. */
-    private void changing(Change change) {
+    /**
+     * Retries a configuration change until it succeeds. Another change or an election may
+     * interfere.
+     */
+    private void changeWithRetry(ConfigurationChange change) {
         await().atMost(TestCluster.DEADLINE)
                 .until(() -> {
                     try {
-                        change.by(cluster.leader()).join();
+                        change.submitTo(cluster.leader()).join();
                         return true;
                     } catch (CompletionException e) {
                         if (e.getCause() instanceof RaftFailure) {
@@ -257,7 +260,7 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void severalRegionsShareTheirStores() {
+    void replicatesMultipleRegionsOnSameStores() {
         List<RegionId> regions = new ArrayList<>();
         for (int i = 1; i <= 8; i++) {
             regions.add(new RegionId(i));
@@ -278,7 +281,7 @@ class ThreeReplicasTest {
     }
 
     @Test
-    void aFollowerThatMissedACutLogGetsTheRecords() {
+    void followerBehindCompactedLogReceivesSnapshot() {
         startThree();
         cluster.putMany("old", 200, "v");
         long behind = followerId();
@@ -287,24 +290,24 @@ class ThreeReplicasTest {
         cluster.cutLogs();
         cluster.open(behind).start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN);
         awaitSameContents(1, 2, 3);
-        byte[] described = "described".getBytes(java.nio.charset.StandardCharsets.UTF_8);
-        await().atMost(TestCluster.DEADLINE) // it is told after the records can be seen
+        byte[] expectedMetadata = "metadata".getBytes(java.nio.charset.StandardCharsets.UTF_8);
+        await().atMost(TestCluster.DEADLINE) // the metadata is delivered after the data is visible
                 .untilAsserted(() ->
                         assertThat(cluster.store(behind).description(TestCluster.REGION))
-                                .isEqualTo(described));
+                                .isEqualTo(expectedMetadata));
         restart(behind);
         awaitSameContents(1, 2, 3);
     }
 
-    /** What it has logged and not applied is kept in memory. */
+    /** Appended but unapplied entries are held in memory. */
     @Test
-    void aFollowerThatAppliesSlowlyTakesNoMoreThanTheHeapHolds() {
+    void slowFollowerBoundsItsApplyBacklog() {
         startThree();
         long slow = followerId();
         RaftLog log = cluster.store(slow).engine.replicas().log(TestCluster.REGION);
-        long mostBytes = Runtime.getRuntime().maxMemory() / 4;
+        long maxBacklogBytes = Runtime.getRuntime().maxMemory() / 4;
         String value = "x".repeat(64 << 10);
-        int entries = (int) (mostBytes / value.length()) + 1_000;
+        int entries = (int) (maxBacklogBytes / value.length()) + 1_000;
         Lock applying = cluster.store(slow).machine(TestCluster.REGION).applying;
         applying.lock();
         try {
@@ -314,16 +317,17 @@ class ThreeReplicasTest {
             applying.unlock();
         }
         awaitSameContents(1, 2, 3);
-        assertThat(cluster.store(slow).description(TestCluster.REGION)).isEmpty(); // not copied
+        // no snapshot was sent
+        assertThat(cluster.store(slow).description(TestCluster.REGION)).isEmpty();
     }
 
     @Test
-    void aNewMemberGetsTheRecords() {
+    void newMemberReceivesSnapshot() {
         startThree();
         cluster.putMany("k", 300, "v");
         cluster.cutLogs();
         cluster.open(4).start(TestCluster.REGION, 4, RaftConfiguration.UNKNOWN);
-        changing(leader -> leader.addPeer(TestCluster.peer(4)));
+        changeWithRetry(leader -> leader.addPeer(TestCluster.peer(4)));
         awaitSameContents(1, 2, 3, 4);
         restart(4);
         awaitSameContents(1, 2, 3, 4);

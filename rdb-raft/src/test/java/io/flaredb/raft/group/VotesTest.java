@@ -24,7 +24,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A leader's lease is worth as much as its followers' refusal to elect another. */
+/** Verifies that followers protect the leader's lease by rejecting vote requests. */
 class VotesTest {
     @TempDir Path dir;
     private TestCluster cluster;
@@ -43,17 +43,19 @@ class VotesTest {
     }
 
     @Test
-    void areNotGivenWhileTheLeaderIsHeard() throws Exception {
-        assertThat(isGiven(FrameType.FRAME_TYPE_VOTE)).isFalse();
+    void rejectsVoteWhileLeaderIsActive() throws Exception {
+        assertThat(isGranted(FrameType.FRAME_TYPE_VOTE)).isFalse();
     }
 
     @Test
-    void areGivenWhereTheLeaderHasHandedOver() throws Exception {
-        assertThat(isGiven(FrameType.FRAME_TYPE_TRANSFER_VOTE)).isTrue();
+    void grantsVoteDuringLeadershipTransfer() throws Exception {
+        assertThat(isGranted(FrameType.FRAME_TYPE_TRANSFER_VOTE)).isTrue();
     }
 
-    /** Asks one follower to elect the other, as a candidate does whom both have encouraged. */
-    private boolean isGiven(FrameType type) throws Exception {
+    /**
+     * Sends one follower a vote request for the other follower, as if the pre-vote had succeeded.
+     */
+    private boolean isGranted(FrameType type) throws Exception {
         RaftGroup<Long> leader = cluster.leader();
         long leaderId = leader.self().storeId();
         RaftPeer voter = TestCluster.peer(leaderId % 3 + 1);
@@ -74,7 +76,7 @@ class VotesTest {
                         .setType(type)
                         .setMessage(request.toByteString())
                         .build();
-        CompletableFuture<Frame> answer = new CompletableFuture<>();
+        CompletableFuture<Frame> response = new CompletableFuture<>();
         HostAndPort address = cluster.store(voter.storeId()).server.address();
         ManagedChannel channel =
                 Grpc.newChannelBuilderForAddress(
@@ -82,29 +84,30 @@ class VotesTest {
                         .build();
         try {
             StreamObserver<Frames> requests =
-                    RaftGrpc.newStub(channel).heartbeat(new FirstAnswer(answer));
+                    RaftGrpc.newStub(channel).heartbeat(new FirstResponseObserver(response));
             requests.onNext(Frames.newBuilder().addFrames(frame).build());
-            return RequestVoteResponse.parseFrom(answer.get(60, TimeUnit.SECONDS).getMessage())
+            return RequestVoteResponse.parseFrom(response.get(60, TimeUnit.SECONDS).getMessage())
                     .getGranted();
         } finally {
             channel.shutdownNow();
         }
     }
 
-    private record FirstAnswer(CompletableFuture<Frame> answer) implements StreamObserver<Frames> {
+    private record FirstResponseObserver(CompletableFuture<Frame> response)
+            implements StreamObserver<Frames> {
         @Override
         public void onNext(Frames frames) {
-            answer.complete(frames.getFrames(0));
+            response.complete(frames.getFrames(0));
         }
 
         @Override
         public void onError(Throwable failure) {
-            answer.completeExceptionally(failure);
+            response.completeExceptionally(failure);
         }
 
         @Override
         public void onCompleted() {
-            answer.cancel(false);
+            response.cancel(false);
         }
     }
 }

@@ -5,7 +5,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Hessian behind a Raft port has been a remote code execution (CVE-2025-26866). */
+/**
+ * Verifies that Bolt and Hessian are absent. Hessian deserialization on a Raft port has allowed
+ * remote code execution (CVE-2025-26866).
+ */
 class ClassPathTest {
     @ParameterizedTest
     @ValueSource(
@@ -15,7 +18,7 @@ class ClassPathTest {
                 "com.caucho.hessian.io.HessianInput",
                 "com.alipay.hessian.io.HessianInput"
             })
-    void hasNoForeignTransport(String className) {
+    void excludesBoltAndHessian(String className) {
         assertThatThrownBy(() -> Class.forName(className))
                 .isInstanceOf(ClassNotFoundException.class);
     }

@@ -9,12 +9,12 @@ import org.junit.jupiter.api.Test;
 
 class JRaftTimerFactoryTest {
     @Test
-    void theLibraryTakesOurTimersBeforeItsOwn() {
+    void overridesDefaultTimerFactory() {
         assertThat(JRaftUtils.raftTimerFactory()).isInstanceOf(JRaftTimerFactory.class);
     }
 
     @Test
-    void putsNothingOffForAsLongAsTheClockWasSetBack() {
+    void capsDelayCausedByClockRollback() {
         Scheduler timers = new JRaftTimerFactory().getRaftScheduler(false, 1, "test");
         try {
             long seconds =

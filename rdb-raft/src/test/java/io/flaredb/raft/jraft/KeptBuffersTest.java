@@ -9,9 +9,9 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class KeptBuffersTest {
-    /** In a JVM of its own: the library decides it once, when its classes are loaded. */
+    /** Runs in a separate JVM, because JRaft reads the setting once during class initialization. */
     @Test
-    void theLibraryKeepsNoBufferOfAMessageThatWasSent() throws IOException {
+    void doesNotCacheMessageBuffers() throws IOException {
         Process process =
                 new ProcessBuilder(
                                 List.of(
@@ -22,8 +22,8 @@ class KeptBuffersTest {
                                         KeptBuffersTest.class.getName()))
                         .redirectError(ProcessBuilder.Redirect.INHERIT)
                         .start();
-        try (var said = process.inputReader()) {
-            assertThat(said.readLine()).isEqualTo("kept for the next message: false");
+        try (var output = process.inputReader()) {
+            assertThat(output.readLine()).isEqualTo("recycled: false");
         } finally {
             process.destroyForcibly().onExit().join();
         }
@@ -32,6 +32,6 @@ class KeptBuffersTest {
     @SuppressWarnings("SystemOut") // read by the test
     public static void main(String[] args) {
         ByteBufferCollector buffer = ByteBufferCollector.allocateByRecyclers(1 << 20);
-        System.out.println("kept for the next message: " + buffer.recycle());
+        System.out.println("recycled: " + buffer.recycle());
     }
 }

@@ -18,17 +18,21 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Isolated;
 
-/** The library loses log entries if its threads reject work; then nobody may go on as if not. */
-@Isolated("every store of the process is told of the rejection, and whoever awaits anything")
+/**
+ * Verifies that a rejected JRaft task stops the store, because JRaft can lose log entries after a
+ * rejection.
+ */
+@Isolated(
+        "the rejection is reported to every store in the process and to every" + " Awaitility wait")
 class RejectionTest {
     @TempDir Path dir;
 
-    /** Takes everything, until it is told not to. */
-    private static final class ModestPool extends ThreadPoolExecutor {
+    /** A pool that rejects all tasks while {@code rejecting} is set. */
+    private static final class RejectingPool extends ThreadPoolExecutor {
         private final Queue<Runnable> rejected = new ConcurrentLinkedQueue<>();
         private volatile boolean rejecting;
 
-        ModestPool() {
+        RejectingPool() {
             super(2, 2, 1, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), JRaftExecutors::reject);
         }
 
@@ -42,17 +46,20 @@ class RejectionTest {
             }
         }
 
-        /** The library waits for what it handed over, so that a group could not be closed. */
-        void takeWhatWasRejected() {
+        /**
+         * Runs the rejected tasks. JRaft waits for them, so the group could not be closed
+         * otherwise.
+         */
+        void runRejectedTasks() {
             rejecting = false;
             rejected.forEach(this::execute);
         }
     }
 
     @Test
-    void aRejectedTaskIsFatalForTheStore() {
+    void rejectedTaskIsFatalForStore() {
         TestCluster cluster = new TestCluster(dir, 1_000_000);
-        try (ModestPool pool = new ModestPool();
+        try (RejectingPool pool = new RejectingPool();
                 TestStore store = cluster.open(1)) {
             JRaftExecutors.serve(PeerIdCodec.group(cluster.clusterId, TestCluster.REGION), pool);
             RaftGroup<Long> group = store.start(TestCluster.REGION, 1, TestCluster.members(1));
@@ -61,12 +68,12 @@ class RejectionTest {
             assertThat(store.fatal).isEmpty();
             pool.rejecting = true;
             try {
-                group.snapshot(); // its answer needs a thread of the pool
-                await().dontCatchUncaughtExceptions() // there is one: that of the rejection
+                group.snapshot(); // its callback needs a pool thread
+                await().dontCatchUncaughtExceptions() // the rejection is an uncaught exception
                         .atMost(TestCluster.DEADLINE)
                         .until(() -> !store.fatal.isEmpty());
             } finally {
-                pool.takeWhatWasRejected();
+                pool.runRejectedTasks();
             }
             assertThat(store.fatal.get(0)).isInstanceOf(RejectedExecutionException.class);
         }

@@ -33,7 +33,7 @@ class EngineLogStorageTest {
     @BeforeEach
     void open() {
         engine = StorageEngine.open(dir, TestStore.SMALL);
-        log = opened();
+        log = openStorage();
     }
 
     @AfterEach
@@ -41,7 +41,7 @@ class EngineLogStorageTest {
         engine.close();
     }
 
-    private EngineLogStorage opened() {
+    private EngineLogStorage openStorage() {
         EngineLogStorage storage =
                 new EngineLogStorage(engine.replicas().log(new RegionId(1)), fatal::add);
         LogStorageOptions options = new LogStorageOptions();
@@ -66,31 +66,31 @@ class EngineLogStorageTest {
     }
 
     @Test
-    void theNewestEntriesNeedNoReading() {
+    void servesRecentEntriesFromCache() {
         append(1, 5, 20);
-        engine.close(); // what must be read now fails
+        engine.close(); // any disk read fails from now on
         assertThat(id(log, 20)).isEqualTo(new LogId(20, 5));
         assertThat(id(log, 19)).isEqualTo(new LogId(19, 5));
         assertThat(fatal).isEmpty();
     }
 
     @Test
-    void afterARestartTheLastEntryNeedsNoReading() {
+    void cachesLastEntryAfterRestart() {
         append(1, 5, 20);
-        log = opened();
+        log = openStorage();
         engine.close();
         assertThat(id(log, 20)).isEqualTo(new LogId(20, 5));
     }
 
     @Test
-    void theTermOfALargeEntryNeedsNoReading() {
+    void cachesTermOfLargeEntry() {
         assertThat(log.appendEntry(entry(1, 5, LARGE_BYTES))).isTrue();
         engine.close();
         assertThat(id(log, 1)).isEqualTo(new LogId(1, 5));
     }
 
     @Test
-    void largeEntriesAreNotKeptInMemory() {
+    void doesNotCacheDataOfLargeEntries() {
         LogEntry large = entry(1, 5, LARGE_BYTES);
         assertThat(log.appendEntry(large)).isTrue();
         assertThat(log.getEntry(1))
@@ -100,7 +100,7 @@ class EngineLogStorageTest {
     }
 
     @Test
-    void ofManyEntriesThatAreNotSmallOnlyTheLastAreKeptInMemory() {
+    void evictsOldestEntriesAboveSizeLimit() {
         List<LogEntry> entries = new ArrayList<>();
         for (int i = 1; i <= 8; i++) {
             entries.add(entry(i, 5, LARGE_BYTES / 10));
@@ -112,17 +112,17 @@ class EngineLogStorageTest {
     }
 
     @Test
-    void anEntryThatCouldNotBeWrittenIsNotKept() {
+    void doesNotCacheEntryAfterFailedWrite() {
         append(1, 5, 1);
         engine.close();
         assertThat(log.appendEntry(entry(2, 5, 100))).isFalse();
-        assertThatThrownBy(() -> log.getEntry(2)) // looked for in the engine
+        assertThatThrownBy(() -> log.getEntry(2)) // a cache miss reads the closed engine
                 .isInstanceOf(IllegalStateException.class);
         assertThat(fatal).hasSize(2);
     }
 
     @Test
-    void whateverIsChangedEveryEntryIsTheOneOnDisk() {
+    void cacheMatchesDiskAfterRandomOperations() {
         long seed = System.nanoTime();
         Random random = new Random(seed);
         for (int step = 0; step < 300; step++) {
@@ -137,7 +137,7 @@ class EngineLogStorageTest {
                                 .isTrue();
                 default -> append(last + 1, step, 1 + random.nextInt(12));
             }
-            EngineLogStorage onDisk = opened();
+            EngineLogStorage onDisk = openStorage();
             for (long i = log.getFirstLogIndex(); i <= log.getLastLogIndex() + 1; i++) {
                 assertThat(id(log, i))
                         .as("entry %d after step %d, seed %d", i, step, seed)

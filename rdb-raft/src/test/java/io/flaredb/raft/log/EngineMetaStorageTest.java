@@ -32,7 +32,7 @@ class EngineMetaStorageTest {
     @BeforeEach
     void open() {
         engine = StorageEngine.open(dir, TestStore.SMALL);
-        meta = opened();
+        meta = openStorage();
     }
 
     @AfterEach
@@ -40,7 +40,7 @@ class EngineMetaStorageTest {
         engine.close();
     }
 
-    private EngineMetaStorage opened() {
+    private EngineMetaStorage openStorage() {
         EngineMetaStorage storage = new EngineMetaStorage(log(), fatal::add);
         assertThat(storage.init(new RaftMetaStorageOptions())).isTrue();
         return storage;
@@ -57,28 +57,28 @@ class EngineMetaStorageTest {
     }
 
     @Test
-    void aVoteIsOnDiskBeforeItIsSaidToBe() {
+    void persistsVoteBeforeReturning() {
         assertThat(meta.setTermAndVotedFor(5, CANDIDATE)).isTrue();
         assertThat(log().hardState()).isEqualTo(new HardState(5, "3-7:0"));
         engine.close();
         engine = StorageEngine.open(dir, TestStore.SMALL);
-        meta = opened();
+        meta = openStorage();
         assertThat(meta.getTerm()).isEqualTo(5);
         assertThat(meta.getVotedFor()).isEqualTo(CANDIDATE);
     }
 
     @Test
-    void aNewTermForgetsTheVote() {
+    void newTermClearsVote() {
         assertThat(meta.setTermAndVotedFor(5, CANDIDATE)).isTrue();
         assertThat(meta.setTermAndVotedFor(6, PeerId.emptyPeer())).isTrue();
-        assertThat(opened().getTerm()).isEqualTo(6);
-        assertThat(opened().getVotedFor().isEmpty()).isTrue();
+        assertThat(openStorage().getTerm()).isEqualTo(6);
+        assertThat(openStorage().getVotedFor().isEmpty()).isTrue();
     }
 
     @Test
-    void aReplicaThatIsShutDownChangesNothingThatTheNextOneOfItsRegionMayHaveSaved() {
+    void doesNotOverwriteSuccessorStateAfterShutdown() {
         meta.shutdown();
-        EngineMetaStorage next = opened();
+        EngineMetaStorage next = openStorage();
         assertThat(next.setTermAndVotedFor(6, CANDIDATE)).isTrue();
 
         assertThatThrownBy(() -> meta.setTermAndVotedFor(5, PeerId.emptyPeer()))
@@ -88,7 +88,7 @@ class EngineMetaStorageTest {
     }
 
     @Test
-    void aFailedWriteIsAFailedCallAndFatal() {
+    void failedWriteReturnsFalseAndIsFatal() {
         assertThat(meta.setTermAndVotedFor(5, CANDIDATE)).isTrue();
         engine.close();
         assertThat(meta.setVotedFor(PeerId.emptyPeer())).isFalse();

@@ -24,15 +24,15 @@ import org.junit.jupiter.api.Test;
 class BatchingExecutorTest {
     private static final Duration DEADLINE = Duration.ofSeconds(30);
 
-    /** But for the few times that the thread which helps those that are held up comes by. */
+    /** Checks a majority of the runs, because the watchdog occasionally redistributes tasks. */
     @Test
-    void whatSeveralGroupsAreGivenTogetherIsDoneByOneThreadWithOneWaitForTheDisk() {
-        int times = 100;
-        List<String> together =
+    void writesAllLogsOfBatchBeforeFirstSync() {
+        int runs = 100;
+        List<String> expected =
                 List.of("write a", "write b", "write c", "sync c", "sync b", "sync a");
-        long asItShould =
-                IntStream.range(0, times).filter(i -> writeThreeLogs().equals(together)).count();
-        assertThat(asItShould).isGreaterThan(times / 2);
+        long matchingRuns =
+                IntStream.range(0, runs).filter(i -> writeThreeLogs().equals(expected)).count();
+        assertThat(matchingRuns).isGreaterThan(runs / 2);
     }
 
     private static List<String> writeThreeLogs() {
@@ -54,17 +54,17 @@ class BatchingExecutorTest {
     }
 
     @Test
-    void anyNumberOfLogsMayBeGivenWorkTogether() throws InterruptedException {
+    void largeBatchOfLogsDoesNotOverflowStack() throws InterruptedException {
         CountDownLatch done = new CountDownLatch(20_000);
         new BatchingExecutor(1)
                 .execute(() -> {
-                    for (long left = done.getCount(); left > 0; left--) {
+                    for (long remaining = done.getCount(); remaining > 0; remaining--) {
                         RaftScheduler.run(
                                 new TestQueue(
                                         true,
                                         () -> {
                                             RaftScheduler.runNextLog();
-                                            done.countDown(); // not reached when the stack is full
+                                            done.countDown(); // not reached after a stack overflow
                                         }));
                     }
                 });
@@ -72,7 +72,7 @@ class BatchingExecutorTest {
     }
 
     @Test
-    void onlyLogsRunWhileOneIsAboutToWaitForTheDisk() throws InterruptedException {
+    void runsOnlyLogQueuesBetweenWriteAndSync() throws InterruptedException {
         AtomicBoolean inside = new AtomicBoolean();
         AtomicBoolean nested = new AtomicBoolean();
         CountDownLatch done = new CountDownLatch(1);
@@ -97,37 +97,39 @@ class BatchingExecutorTest {
     }
 
     @Test
-    void goesOnWithOtherGroupsWhileOneIsHeldUp() {
-        CountDownLatch goOn = new CountDownLatch(1);
+    void blockedGroupDoesNotStallOtherGroups() {
+        CountDownLatch release = new CountDownLatch(1);
         AtomicInteger others = new AtomicInteger();
-        BatchingExecutor lane = new BatchingExecutor(1);
+        BatchingExecutor executor = new BatchingExecutor(1);
         try {
-            lane.execute(() -> {
-                RaftScheduler.run(new TestQueue(false, () -> awaitQuietly(goOn)));
+            executor.execute(() -> {
+                RaftScheduler.run(new TestQueue(false, () -> awaitQuietly(release)));
                 RaftScheduler.run(new TestQueue(false, others::incrementAndGet));
             });
-            lane.execute(() -> RaftScheduler.run(new TestQueue(false, others::incrementAndGet)));
+            executor.execute(
+                    () -> RaftScheduler.run(new TestQueue(false, others::incrementAndGet)));
             awaitThat(() -> others.get() == 2);
-            lane.execute(() -> RaftScheduler.run(new TestQueue(false, others::incrementAndGet)));
+            executor.execute(
+                    () -> RaftScheduler.run(new TestQueue(false, others::incrementAndGet)));
             awaitThat(() -> others.get() == 3);
         } finally {
-            goOn.countDown();
+            release.countDown();
         }
     }
 
-    /** But for the few times that the thread which helps those that are held up comes by. */
+    /** Checks a majority of the runs, because the watchdog occasionally redistributes tasks. */
     @Test
-    void whatOneMessageBringsForSeveralGroupsIsDoneByOneThread() {
-        int times = 100;
-        long asItShould =
-                IntStream.range(0, times).filter(i -> threadsOfThreeGroups().size() == 1).count();
-        assertThat(asItShould).isGreaterThan(times / 2);
+    void processesMultiGroupMessageOnOneThread() {
+        int runs = 100;
+        long matchingRuns =
+                IntStream.range(0, runs).filter(i -> threadsOfThreeGroups().size() == 1).count();
+        assertThat(matchingRuns).isGreaterThan(runs / 2);
     }
 
     private static Set<Thread> threadsOfThreeGroups() {
         Queue<Thread> threads = new ConcurrentLinkedQueue<>();
-        BatchingExecutor turns = new BatchingExecutor(1);
-        turns.handOver(() -> {
+        BatchingExecutor executor = new BatchingExecutor(1);
+        executor.handOver(() -> {
             for (int i = 0; i < 3; i++) {
                 new LimitedExecutor(1).execute(() -> threads.add(Thread.currentThread()));
             }
@@ -138,59 +140,62 @@ class BatchingExecutorTest {
     }
 
     @Test
-    void groupsGoOnThoughTakingAMessageFailsBehindThem() {
-        BatchingExecutor turns = new BatchingExecutor(1);
+    void runsScheduledQueuesWhenDispatchFails() {
+        BatchingExecutor executor = new BatchingExecutor(1);
         LimitedExecutor group = new LimitedExecutor(1);
         AtomicInteger handled = new AtomicInteger();
         assertThatThrownBy(() ->
-                        turns.handOver(() -> {
+                        executor.handOver(() -> {
                             group.execute(handled::incrementAndGet);
-                            throw new IllegalStateException("as it should be");
+                            throw new IllegalStateException("injected failure");
                         }))
-                .hasMessage("as it should be");
+                .hasMessage("injected failure");
         group.execute(handled::incrementAndGet);
         awaitThat(() -> handled.get() == 2);
     }
 
     @Test
-    void aTurnMayBeAskedForWhileAMessageIsTaken() {
-        BatchingExecutor turns = new BatchingExecutor(1);
+    void acceptsTaskDuringDispatch() {
+        BatchingExecutor executor = new BatchingExecutor(1);
         AtomicInteger handled = new AtomicInteger();
-        turns.handOver(() -> turns.execute(handled::incrementAndGet));
-        turns.execute(handled::incrementAndGet);
+        executor.handOver(() -> executor.execute(handled::incrementAndGet));
+        executor.execute(handled::incrementAndGet);
         awaitThat(() -> handled.get() == 2);
     }
 
-    /** It would wait for others, and they for it. */
+    /** Batching would only add latency for a single group. */
     @Test
-    void whatComesForOneGroupAloneIsDoneInNoTurn() throws InterruptedException {
-        BlockingQueue<Boolean> inTurn = new LinkedBlockingQueue<>();
-        Runnable look = () -> inTurn.add(RaftScheduler.putOff(() -> {}));
-        new BatchingExecutor(1).handOver(() -> new LimitedExecutor(1).execute(look));
-        assertThat(inTurn.poll(DEADLINE.toSeconds(), TimeUnit.SECONDS)).isFalse();
+    void runsSingleQueueWithoutBatching() throws InterruptedException {
+        BlockingQueue<Boolean> inBatch = new LinkedBlockingQueue<>();
+        Runnable probe = () -> inBatch.add(RaftScheduler.putOff(() -> {}));
+        new BatchingExecutor(1).handOver(() -> new LimitedExecutor(1).execute(probe));
+        assertThat(inBatch.poll(DEADLINE.toSeconds(), TimeUnit.SECONDS)).isFalse();
     }
 
-    /** But for the few times that the thread which helps those that are held up comes by. */
+    /** Checks a majority of the runs, because the watchdog occasionally redistributes tasks. */
     @Test
-    void whatIsPutOffComesBehindAllGroupsAndBeforeAWaitForTheDisk() {
-        int times = 100;
-        List<String> inOrder = List.of("a", "b", "put off", "log", "put off by log", "c");
-        long asItShould = IntStream.range(0, times).filter(i -> putOff().equals(inOrder)).count();
-        assertThat(asItShould).isGreaterThan(times / 2);
+    void runsDeferredTasksAfterGroupsAndBeforeSync() {
+        int runs = 100;
+        List<String> expected = List.of("a", "b", "deferred", "log", "deferred by log", "c");
+        long matchingRuns =
+                IntStream.range(0, runs)
+                        .filter(i -> runWithDeferredTasks().equals(expected))
+                        .count();
+        assertThat(matchingRuns).isGreaterThan(runs / 2);
     }
 
-    private static List<String> putOff() {
+    private static List<String> runWithDeferredTasks() {
         Queue<String> seen = new ConcurrentLinkedQueue<>();
         Runnable a =
                 () -> {
-                    putOff("put off", seen);
+                    deferRecording("deferred", seen);
                     seen.add("a");
                 };
         Runnable log =
                 () -> {
                     RaftScheduler.runNextLog();
                     seen.add("log");
-                    putOff("put off by log", seen);
+                    deferRecording("deferred by log", seen);
                 };
         List<TestQueue> queues =
                 List.of(
@@ -203,22 +208,25 @@ class BatchingExecutorTest {
         return List.copyOf(seen);
     }
 
-    /** A queue that was given to another thread runs in no turn, and can put nothing off. */
-    private static void putOff(String what, Queue<String> seen) {
-        if (!RaftScheduler.putOff(() -> seen.add(what))) {
-            seen.add("not " + what);
+    /**
+     * Defers a task or records the failure. A queue that the watchdog has moved runs outside the
+     * batch and cannot defer tasks.
+     */
+    private static void deferRecording(String label, Queue<String> seen) {
+        if (!RaftScheduler.putOff(() -> seen.add(label))) {
+            seen.add("not " + label);
         }
     }
 
     @Test
-    void nothingIsPutOffOutsideOfATurn() throws InterruptedException {
-        BlockingQueue<Boolean> putOff = new LinkedBlockingQueue<>();
-        new LimitedExecutor(1).execute(() -> putOff.add(RaftScheduler.putOff(() -> {})));
-        assertThat(putOff.poll(DEADLINE.toSeconds(), TimeUnit.SECONDS)).isFalse();
+    void doesNotDeferOutsideBatch() throws InterruptedException {
+        BlockingQueue<Boolean> deferred = new LinkedBlockingQueue<>();
+        new LimitedExecutor(1).execute(() -> deferred.add(RaftScheduler.putOff(() -> {})));
+        assertThat(deferred.poll(DEADLINE.toSeconds(), TimeUnit.SECONDS)).isFalse();
         assertThat(RaftScheduler.putOff(() -> {})).isFalse();
     }
 
-    /** Looks often: most of these take less than a millisecond. */
+    /** Polls frequently, because most conditions hold within a millisecond. */
     private static void awaitThat(Callable<Boolean> condition) {
         await().atMost(DEADLINE)
                 .pollDelay(Duration.ZERO)
@@ -227,23 +235,23 @@ class BatchingExecutorTest {
     }
 
     private static final class TestQueue implements GroupQueue {
-        private final boolean ofLog;
+        private final boolean logQueue;
         private final Runnable handler;
         private volatile @Nullable Thread ranOn;
 
-        private TestQueue(boolean ofLog, Runnable handler) {
-            this.ofLog = ofLog;
+        private TestQueue(boolean logQueue, Runnable handler) {
+            this.logQueue = logQueue;
             this.handler = handler;
         }
 
         @Override
         public boolean isOfLog() {
-            return ofLog;
+            return logQueue;
         }
 
         @Override
         public boolean writesOnce() {
-            return ofLog;
+            return logQueue;
         }
 
         @Override

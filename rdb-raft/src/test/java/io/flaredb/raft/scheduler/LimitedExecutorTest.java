@@ -15,49 +15,50 @@ class LimitedExecutorTest {
     private static final Duration DEADLINE = Duration.ofSeconds(30);
 
     @Test
-    void runsOneAtATimeInOrderAndGoesOnAfterAFailure() throws InterruptedException {
+    void runsTasksInOrderAndContinuesAfterFailure() throws InterruptedException {
         int tasks = 100_000;
-        LimitedExecutor lane = new LimitedExecutor(1);
-        List<Integer> seen = new ArrayList<>(); // not safe: each sees what the one before did
+        LimitedExecutor executor = new LimitedExecutor(1);
+        // Deliberately unsynchronized: each task must see the writes of the previous one.
+        List<Integer> seen = new ArrayList<>();
         CountDownLatch done = new CountDownLatch(1);
         for (int i = 0; i < tasks; i++) {
             int number = i;
-            lane.execute(() -> {
+            executor.execute(() -> {
                 seen.add(number);
                 if (number == 10) {
-                    throw new IllegalStateException("one of many");
+                    throw new IllegalStateException("injected failure");
                 }
             });
         }
-        lane.execute(done::countDown);
+        executor.execute(done::countDown);
         done.await();
         assertThat(seen).isEqualTo(IntStream.range(0, tasks).boxed().toList());
     }
 
     @Test
-    void holdsUpNoOtherLaneAndRunsNoMoreAtOnceThanItMay() {
-        int most = 3;
-        CountDownLatch goOn = new CountDownLatch(1);
-        AtomicInteger begun = new AtomicInteger();
+    void limitsConcurrencyWithoutBlockingOtherExecutors() {
+        int limit = 3;
+        CountDownLatch release = new CountDownLatch(1);
+        AtomicInteger started = new AtomicInteger();
         AtomicInteger elsewhere = new AtomicInteger();
-        LimitedExecutor heldUp = new LimitedExecutor(most);
+        LimitedExecutor blocked = new LimitedExecutor(limit);
         try {
             for (int i = 0; i < 10; i++) {
-                heldUp.execute(() -> {
-                    begun.incrementAndGet();
-                    awaitQuietly(goOn);
+                blocked.execute(() -> {
+                    started.incrementAndGet();
+                    awaitQuietly(release);
                 });
             }
-            await().atMost(DEADLINE).until(() -> begun.get() == most);
+            await().atMost(DEADLINE).until(() -> started.get() == limit);
             for (int i = 0; i < 100; i++) {
                 new LimitedExecutor(1).execute(elsewhere::incrementAndGet);
             }
             await().atMost(DEADLINE).until(() -> elsewhere.get() == 100);
-            assertThat(begun).hasValue(most);
+            assertThat(started).hasValue(limit);
         } finally {
-            goOn.countDown();
+            release.countDown();
         }
-        await().atMost(DEADLINE).until(() -> begun.get() == 10);
+        await().atMost(DEADLINE).until(() -> started.get() == 10);
     }
 
     private static void awaitQuietly(CountDownLatch latch) {

@@ -22,7 +22,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-/** The queues as the Raft library makes and uses them. */
+/** Tests the scheduler through the Disruptor API, as JRaft uses it. */
 class RaftSchedulerTest {
     private static final Duration DEADLINE = Duration.ofSeconds(30);
     private static final int SIZE = 4;
@@ -30,11 +30,12 @@ class RaftSchedulerTest {
     private final Queue<Throwable> failures = new ConcurrentLinkedQueue<>();
 
     @Test
-    void handlesEachEventOnceAndInOrderWhoeverPublishes() throws InterruptedException {
+    void handlesEventsOnceAndInOrderWithConcurrentPublishers() throws InterruptedException {
         int publishers = 4;
-        int each = 50_000;
+        int eventsPerPublisher = 50_000;
         AtomicInteger inside = new AtomicInteger();
-        long[] last = new long[publishers]; // not volatile: handlers see each other's work
+        // Deliberately not volatile: each handler call must see the writes of the previous one.
+        long[] last = new long[publishers];
         AtomicLong handled = new AtomicLong();
         RingBuffer<AtomicLong> queue =
                 start((event, sequence, endOfBatch) -> {
@@ -50,7 +51,7 @@ class RaftSchedulerTest {
             threads.add(
                     Thread.ofPlatform()
                             .start(() -> {
-                                for (long n = 0; n < each; n++) {
+                                for (long n = 0; n < eventsPerPublisher; n++) {
                                     publish(queue, n * publishers + publisher);
                                 }
                             }));
@@ -60,39 +61,40 @@ class RaftSchedulerTest {
         }
         queue.end();
         assertThat(failures).isEmpty();
-        assertThat(handled).hasValue((long) publishers * each);
+        assertThat(handled).hasValue((long) publishers * eventsPerPublisher);
     }
 
     @Test
-    void tellsWhichEventIsTheLastOfThoseThatWaited() throws InterruptedException {
-        CountDownLatch begun = new CountDownLatch(1);
-        CountDownLatch goOn = new CountDownLatch(1);
+    void marksLastEventOfBatch() throws InterruptedException {
+        CountDownLatch started = new CountDownLatch(1);
+        CountDownLatch release = new CountDownLatch(1);
         Queue<String> seen = new ConcurrentLinkedQueue<>();
         RingBuffer<AtomicLong> queue =
                 start((event, sequence, endOfBatch) -> {
-                    begun.countDown();
-                    goOn.await();
+                    started.countDown();
+                    release.await();
                     seen.add(event + (endOfBatch ? " last" : ""));
                 });
         publish(queue, 1);
-        begun.await();
+        started.await();
         while (queue.tryPublishEvent((event, sequence) -> event.set(2))) {
-            // more, until it is full
+            // Fill the queue.
         }
-        goOn.countDown();
+        release.countDown();
         queue.end();
         assertThat(seen).containsExactly("1 last", "2", "2", "2 last");
     }
 
-    /** But for the few times that the thread which helps those that are held up comes by. */
+    /** Checks a majority of the runs, because the watchdog occasionally redistributes tasks. */
     @Test
-    void aThreadDoesItselfWhatItMadeAnotherQueueDo() {
-        int times = 100;
-        long takenByOthers = IntStream.range(0, times).filter(i -> anotherThreadTakesIt()).count();
-        assertThat(takenByOthers).isLessThan(times / 2);
+    void runsDownstreamQueueOnSameWorker() {
+        int runs = 100;
+        long runsOnOtherWorkers =
+                IntStream.range(0, runs).filter(i -> runsOnAnotherWorker()).count();
+        assertThat(runsOnOtherWorkers).isLessThan(runs / 2);
     }
 
-    private boolean anotherThreadTakesIt() {
+    private boolean runsOnAnotherWorker() {
         CountDownLatch done = new CountDownLatch(1);
         AtomicBoolean taken = new AtomicBoolean();
         RingBuffer<AtomicLong> second = start((event, sequence, endOfBatch) -> done.countDown());
@@ -107,23 +109,23 @@ class RaftSchedulerTest {
         return taken.get();
     }
 
-    /** But for the few times that the thread which helps those that are held up comes by. */
+    /** Checks a majority of the runs, because the watchdog occasionally redistributes tasks. */
     @Test
-    void whatIsToRunAfterwardsComesBetweenAHandlerAndTheNextQueue() {
-        int times = 100;
-        List<String> inOrder = List.of("first", "afterwards", "second");
-        long asItShould =
-                IntStream.range(0, times).filter(i -> runAfterwards().equals(inOrder)).count();
-        assertThat(asItShould).isGreaterThan(times / 2);
+    void runsFollowUpBetweenHandlerAndNextQueue() {
+        int runs = 100;
+        List<String> expected = List.of("first", "follow-up", "second");
+        long matchingRuns =
+                IntStream.range(0, runs).filter(i -> runWithFollowUp().equals(expected)).count();
+        assertThat(matchingRuns).isGreaterThan(runs / 2);
     }
 
-    private List<String> runAfterwards() {
+    private List<String> runWithFollowUp() {
         Queue<String> seen = new ConcurrentLinkedQueue<>();
         RingBuffer<AtomicLong> second = start((event, sequence, endOfBatch) -> seen.add("second"));
         RingBuffer<AtomicLong> first =
                 start((event, sequence, endOfBatch) -> {
                     publish(second, 1);
-                    RaftScheduler.runAfterwards(() -> seen.add("afterwards"));
+                    RaftScheduler.runAfterwards(() -> seen.add("follow-up"));
                     seen.add("first");
                 });
         publish(first, 1);
@@ -133,7 +135,7 @@ class RaftSchedulerTest {
     }
 
     @Test
-    void whatIsToRunAfterwardsDoesNotWaitForAHandlerThatIsHeldUp() {
+    void runsFollowUpWhileHandlerIsBlocked() {
         CountDownLatch done = new CountDownLatch(2);
         RingBuffer<AtomicLong> queue =
                 start((event, sequence, endOfBatch) -> {
@@ -147,12 +149,12 @@ class RaftSchedulerTest {
     }
 
     @Test
-    void goesOnBehindWhatFailsAfterwards() {
+    void continuesAfterFailedFollowUp() {
         CountDownLatch done = new CountDownLatch(1);
         RingBuffer<AtomicLong> queue =
                 start((event, sequence, endOfBatch) -> {
                     RaftScheduler.runAfterwards(() -> {
-                        throw new IllegalStateException("as it should be");
+                        throw new IllegalStateException("injected failure");
                     });
                     RaftScheduler.runAfterwards(done::countDown);
                 });
@@ -162,13 +164,13 @@ class RaftSchedulerTest {
     }
 
     @Test
-    void otherThreadsHaveNothingToRunAfterwards() {
+    void rejectsFollowUpFromNonWorkerThread() {
         assertThat(RaftScheduler.runAfterwards(() -> {})).isFalse();
     }
 
-    /** As the library's log does for a moment when it tells what it ends with. */
+    /** JRaft's log manager briefly waits in this way when it looks up the last log ID. */
     @Test
-    void aHandlerMayWaitForAQueueThatItMadeWorkFor() {
+    void handlerCanWaitForDownstreamQueue() {
         CountDownLatch done = new CountDownLatch(1);
         RingBuffer<AtomicLong> second = start((event, sequence, endOfBatch) -> done.countDown());
         RingBuffer<AtomicLong> first =
@@ -182,29 +184,29 @@ class RaftSchedulerTest {
     }
 
     @Test
-    void queuesDoNotWaitForOneThatIsHeldUp() {
-        CountDownLatch goOn = new CountDownLatch(1);
-        List<RingBuffer<AtomicLong>> held = new ArrayList<>();
+    void blockedQueuesDoNotStallOtherQueues() {
+        CountDownLatch release = new CountDownLatch(1);
+        List<RingBuffer<AtomicLong>> blocked = new ArrayList<>();
         for (int i = 0; i < 20; i++) {
-            held.add(start((event, sequence, endOfBatch) -> goOn.await()));
-            publish(held.get(i), 1);
+            blocked.add(start((event, sequence, endOfBatch) -> release.await()));
+            publish(blocked.get(i), 1);
         }
         AtomicInteger handled = new AtomicInteger();
         RingBuffer<AtomicLong> free =
                 start((event, sequence, endOfBatch) -> handled.incrementAndGet());
         publish(free, 1);
         await().atMost(DEADLINE).until(() -> handled.get() == 1);
-        goOn.countDown();
-        held.forEach(RingBuffer::end);
+        release.countDown();
+        blocked.forEach(RingBuffer::end);
     }
 
     @Test
-    void goesOnBehindAHandlerThatFails() {
+    void continuesAfterHandlerFailure() {
         AtomicInteger handled = new AtomicInteger();
         RingBuffer<AtomicLong> queue =
                 start((event, sequence, endOfBatch) -> {
                     if (event.get() == 1) {
-                        throw new IllegalStateException("as it should be");
+                        throw new IllegalStateException("injected failure");
                     }
                     handled.incrementAndGet();
                 });
@@ -220,19 +222,19 @@ class RaftSchedulerTest {
     }
 
     private RingBuffer<AtomicLong> start(EventHandler<AtomicLong> handler) {
-        Disruptor<AtomicLong> made =
+        Disruptor<AtomicLong> disruptor =
                 new Disruptor<>(
                         AtomicLong::new,
                         SIZE,
                         Thread::new,
                         ProducerType.MULTI,
                         new BlockingWaitStrategy());
-        made.handleEventsWith(handler);
-        made.setDefaultExceptionHandler(new Failures());
-        return made.start();
+        disruptor.handleEventsWith(handler);
+        disruptor.setDefaultExceptionHandler(new RecordingExceptionHandler());
+        return disruptor.start();
     }
 
-    private final class Failures implements ExceptionHandler<AtomicLong> {
+    private final class RecordingExceptionHandler implements ExceptionHandler<AtomicLong> {
         @Override
         public void handleEventException(Throwable failure, long sequence, AtomicLong event) {
             failures.add(failure);

@@ -32,39 +32,39 @@ class LogCompactionSchedulerTest {
     }
 
     @Test
-    void logsAreCutWhenTheyAreLongTogether() {
+    void compactsLogsWhenCombinedSizeReachesThreshold() {
         cluster.startAll(OTHER, 1);
         write(OTHER, 2 << 20);
 
-        writeUntilCut();
+        writeUntilCompacted();
 
-        await().atMost(TestCluster.DEADLINE).until(() -> isCut(OTHER));
+        await().atMost(TestCluster.DEADLINE).until(() -> isCompacted(OTHER));
     }
 
     @Test
-    void aRegionThatWasHardlyWrittenToIsLeftAlone() {
+    void skipsRegionWithFewWrites() {
         cluster.startAll(OTHER, 1);
         write(OTHER, VALUE_BYTES);
 
-        writeUntilCut();
+        writeUntilCompacted();
 
-        assertThat(isCut(OTHER)).isFalse();
+        assertThat(isCompacted(OTHER)).isFalse();
     }
 
     @Test
-    void aLogThatAnotherReplicaMayNeedIsKept() {
+    void skipsRegionWithOtherReplicas() {
         cluster.startAll(OTHER, 1, 2);
         write(OTHER, 2 << 20);
 
-        writeUntilCut();
+        writeUntilCompacted();
 
-        assertThat(isCut(OTHER)).isFalse();
+        assertThat(isCompacted(OTHER)).isFalse();
     }
 
-    /** Less than the busy region would be cut for by itself. */
-    private void writeUntilCut() {
+    /** Writes slightly less than the busy region's own compaction threshold. */
+    private void writeUntilCompacted() {
         write(BUSY, SnapshotManager.AFTER_BYTES - VALUE_BYTES);
-        await().atMost(TestCluster.DEADLINE).until(() -> isCut(BUSY));
+        await().atMost(TestCluster.DEADLINE).until(() -> isCompacted(BUSY));
     }
 
     private void write(RegionId region, long bytes) {
@@ -73,7 +73,7 @@ class LogCompactionSchedulerTest {
         }
     }
 
-    private boolean isCut(RegionId region) {
+    private boolean isCompacted(RegionId region) {
         return cluster.store(1).engine.replicas().log(region).snapshot() != null;
     }
 }

@@ -22,18 +22,18 @@ import java.util.zip.CRC32C;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The library cancels a copy, and asks for it again. */
+/** Tests snapshot transfers that JRaft cancels and then requests again. */
 class SnapshotReceiverTest {
     private static final RaftPeer SENDER = new RaftPeer(2, 2);
     private static final long APPLIED = 20;
 
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     private final SnapshotReceiver receiver =
             new SnapshotReceiver(SENDER, snapshot(10).meta(), this::staging, bytes -> {});
 
     private Path staging() {
-        return folder;
+        return directory;
     }
 
     private static MetadataSnapshot.At snapshot(long index) {
@@ -74,7 +74,7 @@ class SnapshotReceiverTest {
     }
 
     @Test
-    void goesOnWithWhatHasComeWhenItIsWantedAgain() throws Exception {
+    void resumesCancelledTransfer() throws Exception {
         beginSending();
         receiver.cancel();
         receiver.join();
@@ -100,7 +100,7 @@ class SnapshotReceiverTest {
     }
 
     @Test
-    void hasAllIfTheRestCameMeanwhile() throws Exception {
+    void resumesTransferThatCompletedWhileCancelled() throws Exception {
         beginSending();
         receiver.cancel();
         sendAll();
@@ -111,15 +111,15 @@ class SnapshotReceiverTest {
     }
 
     @Test
-    void isOfNoUseForASnapshotThatReachesFurther() {
+    void doesNotResumeForNewerSnapshot() {
         beginSending();
         receiver.cancel();
         assertThat(receiver.resume(snapshot(APPLIED + 1))).isFalse();
     }
 
-    /** Who sends it may be a leader that is no more. */
+    /** The original sender may be a deposed leader. */
     @Test
-    void isOfNoUseForWhatAnotherReplicaAnnounces() {
+    void doesNotResumeForDifferentSender() {
         beginSending();
         receiver.cancel();
         assertThat(
@@ -129,26 +129,26 @@ class SnapshotReceiverTest {
     }
 
     @Test
-    void isNotResumedWhileItIsWantedNorOnceItIsGivenUp() {
+    void doesNotResumeActiveOrAbortedTransfer() {
         beginSending();
         assertThat(receiver.resume(snapshot(10))).isFalse();
         receiver.cancel();
         sendAll();
         receiver.giveUp();
         assertThat(receiver.resume(snapshot(10))).isFalse();
-        assertThat(folder).doesNotExist();
+        assertThat(directory).doesNotExist();
     }
 
-    /** The library takes it for a format. */
+    /** JRaft uses the error message as a format string. */
     @Test
-    @SuppressWarnings("OrphanedFormatString") // which is the point
-    void saysWhyItFailedWithAPercentSign() {
-        receiver.onError(new IOException("no room in /srv/my%20data"));
-        assertThat(String.format(receiver.getErrorMsg())).isEqualTo("no room in /srv/my%20data");
+    @SuppressWarnings("OrphanedFormatString") // the percent sign is intentional
+    void escapesPercentSignInErrorMessage() {
+        receiver.onError(new IOException("no space in /srv/my%20data"));
+        assertThat(String.format(receiver.getErrorMsg())).isEqualTo("no space in /srv/my%20data");
     }
 
     private String content() throws IOException {
         return Files.readString(
-                folder.resolve(TableKind.TABLE_KIND_RAW + "-0.table"), StandardCharsets.UTF_8);
+                directory.resolve(TableKind.TABLE_KIND_RAW + "-0.table"), StandardCharsets.UTF_8);
     }
 }

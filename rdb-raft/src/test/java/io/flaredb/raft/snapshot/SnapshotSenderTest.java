@@ -28,7 +28,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Who fetches a region waits without a limit of its own, so it must always be answered. */
+/** Verifies that every snapshot request terminates, because the receiver has no timeout. */
 class SnapshotSenderTest {
     private static final RaftOptions OPTIONS = RaftOptions.defaults(1, 1);
     private static final FetchRegionRequest REQUEST =
@@ -42,15 +42,14 @@ class SnapshotSenderTest {
 
     private final List<Throwable> fatal = new CopyOnWriteArrayList<>();
 
-    /** Notes how a transfer ended. */
-    private static final class Ending extends ServerCallStreamObserver<FetchRegionResponse> {
+    /** Records the final status of a transfer. */
+    private static final class StatusObserver
+            extends ServerCallStreamObserver<FetchRegionResponse> {
         private final CompletableFuture<Status> status = new CompletableFuture<>();
         private final boolean ready;
 
-        /**
-         * @param ready whether it reads what it is sent
-         */
-        Ending(boolean ready) {
+        /** Creates an observer that simulates a stalled receiver if {@code ready} is false. */
+        StatusObserver(boolean ready) {
             this.ready = ready;
         }
 
@@ -121,34 +120,35 @@ class SnapshotSenderTest {
         return new StoppedReplica(TestCluster.REGION, machine);
     }
 
-    private Status answerTo(SnapshotSender.Groups groups) {
-        Ending ending = new Ending(true);
+    private Status requestSnapshot(SnapshotSender.Groups groups) {
+        StatusObserver observer = new StatusObserver(true);
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL);
-                SnapshotSender sending =
+                SnapshotSender snapshotSender =
                         new SnapshotSender(OPTIONS, engine.replicas(), groups, fatal::add)) {
-            sending.send(REQUEST, ending);
-            await().atMost(TestCluster.DEADLINE).until(ending.status::isDone);
+            snapshotSender.send(REQUEST, observer);
+            await().atMost(TestCluster.DEADLINE).until(observer.status::isDone);
         }
-        return ending.status.join();
+        return observer.status.join();
     }
 
-    private void noteSnapshot() {
-        SnapshotMeta noted =
+    private void saveSnapshotMetadata() {
+        SnapshotMeta meta =
                 SnapshotMeta.newBuilder().setLastIncludedIndex(5).setLastIncludedTerm(1).build();
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL)) {
-            engine.replicas().log(TestCluster.REGION).saveSnapshot(noted.toByteArray());
+            engine.replicas().log(TestCluster.REGION).saveSnapshot(meta.toByteArray());
         }
     }
 
     @Test
-    void saysSoIfThereIsNoSuchReplica() {
-        assertThat(answerTo((region, self) -> null).getCode()).isEqualTo(Status.Code.NOT_FOUND);
+    void returnsNotFoundForUnknownReplica() {
+        assertThat(requestSnapshot((region, self) -> null).getCode())
+                .isEqualTo(Status.Code.NOT_FOUND);
     }
 
     @Test
-    void answersWhateverGoesWrong() {
+    void returnsUnavailableOnException() {
         Status status =
-                answerTo((region, self) -> {
+                requestSnapshot((region, self) -> {
                     throw new IllegalStateException("thrown by this test");
                 });
         assertThat(status.getCode()).isEqualTo(Status.Code.UNAVAILABLE);
@@ -156,20 +156,20 @@ class SnapshotSenderTest {
     }
 
     @Test
-    void answersAfterAnErrorOfTheMachineToo() {
+    void returnsUnavailableOnJvmError() {
         Status status =
-                answerTo((region, self) -> {
+                requestSnapshot((region, self) -> {
                     throw new NoClassDefFoundError("thrown by this test");
                 });
         assertThat(status.getCode()).isEqualTo(Status.Code.UNAVAILABLE);
     }
 
     @Test
-    void saysSoIfTheReplicaWasRemovedMeanwhile() {
-        noteSnapshot();
+    void returnsNotFoundIfReplicaIsRemovedDuringExport() {
+        saveSnapshotMetadata();
         Deque<ExportableReplica> found = new ArrayDeque<>();
         Status status =
-                answerTo((region, self) -> {
+                requestSnapshot((region, self) -> {
                     found.push(replica());
                     return found.size() == 1 ? found.peek() : null;
                 });
@@ -178,40 +178,42 @@ class SnapshotSenderTest {
     }
 
     @Test
-    void receiversThatTakeNothingMakeRoomForOthers() {
-        noteSnapshot();
-        ExportableReplica sender = replica();
-        List<Ending> stalled = List.of(new Ending(false), new Ending(false));
-        Ending other = new Ending(true);
+    void abortsStalledTransfersToServeOthers() {
+        saveSnapshotMetadata();
+        ExportableReplica source = replica();
+        List<StatusObserver> stalled =
+                List.of(new StatusObserver(false), new StatusObserver(false));
+        StatusObserver other = new StatusObserver(true);
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL);
-                SnapshotSender sending =
+                SnapshotSender snapshotSender =
                         new SnapshotSender(
                                 OPTIONS,
                                 engine.replicas(),
-                                (region, self) -> sender,
+                                (region, self) -> source,
                                 fatal::add,
                                 Duration.ofMillis(100))) {
-            stalled.forEach(ending -> sending.send(REQUEST, ending));
-            sending.send(REQUEST, other);
+            stalled.forEach(observer -> snapshotSender.send(REQUEST, observer));
+            snapshotSender.send(REQUEST, other);
             await().atMost(TestCluster.DEADLINE).until(other.status::isDone);
         }
         assertThat(other.status.join()).isEqualTo(Status.OK);
         assertThat(stalled)
-                .extracting(ending -> ending.status.join().getCode())
+                .extracting(observer -> observer.status.join().getCode())
                 .containsOnly(Status.Code.UNAVAILABLE);
         assertThat(stalled.getFirst().status.join().getDescription())
-                .contains("the receiver has taken nothing for too long");
+                .contains("the receiver has stalled");
         assertThat(fatal).isEmpty();
     }
 
     @Test
-    void damagedRecordsEndTheStoreThatWouldSendThem() {
-        DataCorruptionException damaged = new DataCorruptionException("thrown by this test", null);
+    void corruptionIsFatalForSender() {
+        DataCorruptionException corruption =
+                new DataCorruptionException("thrown by this test", null);
         Status status =
-                answerTo((region, self) -> {
-                    throw damaged;
+                requestSnapshot((region, self) -> {
+                    throw corruption;
                 });
         assertThat(status.getCode()).isEqualTo(Status.Code.DATA_LOSS);
-        assertThat(fatal).containsExactly(damaged);
+        assertThat(fatal).containsExactly(corruption);
     }
 }

@@ -23,9 +23,9 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A replica that starts anew, and what may go wrong meanwhile. */
+/** Tests snapshot transfers between stores, including interruptions and crashes. */
 class SnapshotTransferTest {
-    /** Larger than a block and of random letters: the tables stay as large as what is in them. */
+    /** Random and larger than a block, so that compression does not shrink the SST files. */
     private static final String VALUE =
             new Random(7)
                     .ints(20_000, '0', 'z')
@@ -65,8 +65,8 @@ class SnapshotTransferTest {
         }
     }
 
-    /** Leaves a follower behind a log that is cut. */
-    private long followerLeftBehind() {
+    /** Stops a follower, compacts the log past its last entry, and returns its store ID. */
+    private long createLaggingFollower() {
         cluster.putMany("old", 50, VALUE);
         long behind = leaderId() % 3 + 1;
         cluster.awaitValue(behind, "old49", VALUE);
@@ -77,9 +77,9 @@ class SnapshotTransferTest {
     }
 
     @Test
-    void aTransferThatIsCutShortLeavesTheReplicaAsItWas() {
-        startThree(256 << 10); // some twenty seconds for what there is
-        long behind = followerLeftBehind();
+    void interruptedTransferLeavesReplicaUnchanged() {
+        startThree(256 << 10); // the transfer takes about 20 s
+        long behind = createLaggingFollower();
         TestStore store = cluster.open(behind);
         List<RawEntry> before = cluster.contents(behind);
         store.start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN);
@@ -95,9 +95,9 @@ class SnapshotTransferTest {
     }
 
     @Test
-    void aReplicaThatCrashedWhileInstallingFetchesItsRecordsAgain() {
+    void fetchesNewSnapshotAfterCrashDuringInstall() {
         startThree(64L << 20);
-        long behind = followerLeftBehind();
+        long behind = createLaggingFollower();
         TestStore broken = cluster.open(behind);
         SnapshotFiles lost =
                 new SnapshotFiles(1, 0, List.of(dir.resolve("absent")), List.of(), List.of());
@@ -122,15 +122,15 @@ class SnapshotTransferTest {
         assertThatThrownBy(() -> group.propose(PutMachine.put("a", "1")).join())
                 .hasCauseInstanceOf(RaftFailure.class);
         awaitSameContents();
-        await().atMost(TestCluster.DEADLINE) // the records can be seen before the last step
+        await().atMost(TestCluster.DEADLINE) // the data is visible before the install ends
                 .until(() -> !store.engine.replicas().isInstalling(TestCluster.REGION));
         assertThat(store.fatal).isEmpty();
     }
 
     @Test
-    void aReplicaThatStopsBeforeItIsDescribedFetchesItsRecordsAndDescriptionAgain() {
+    void fetchesNewSnapshotAfterCrashBeforeMetadataIsSaved() {
         startThree(64L << 20);
-        long behind = followerLeftBehind();
+        long behind = createLaggingFollower();
         TestStore broken = cluster.open(behind);
         PutMachine failing = new PutMachine(TestCluster.REGION, broken.engine);
         failing.failsWhenInstalled = true;
@@ -144,18 +144,18 @@ class SnapshotTransferTest {
         machine.lastMembers = TestCluster.members(1, 2, 3).voters();
         store.start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN, machine);
         awaitSameContents();
-        await().atMost(TestCluster.DEADLINE) // it is told after the records can be seen
+        await().atMost(TestCluster.DEADLINE) // the metadata is delivered after the data is visible
                 .untilAsserted(() ->
                         assertThat(store.description(TestCluster.REGION))
                                 .asString()
-                                .isEqualTo("described"));
+                                .isEqualTo("metadata"));
     }
 
     @Test
-    void theLogIsNotCutBehindWhatAFollowerIsBeingSent() {
+    void delaysLogCompactionDuringTransfer() {
         int snapshotAfterEntries = 1_000;
-        startThree(1 << 20, snapshotAfterEntries); // some seven seconds for what there is
-        long behind = followerLeftBehind();
+        startThree(1 << 20, snapshotAfterEntries); // the transfer takes about 7 s
+        long behind = createLaggingFollower();
         cluster.open(behind).start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN);
         Path incoming = dir.resolve("store" + behind + "/staging/in-" + behind + "-" + behind);
         await().atMost(TestCluster.DEADLINE).until(() -> Files.exists(incoming));
@@ -165,7 +165,7 @@ class SnapshotTransferTest {
         assertThat(log.snapshot()).isEqualTo(sent);
         assertThat(incoming).exists();
         awaitSameContents();
-        await().atMost(TestCluster.DEADLINE) // it is kept once more as long
+        await().atMost(TestCluster.DEADLINE) // the log is held for another transfer duration
                 .until(() -> {
                     cluster.putMany("after", 2 * snapshotAfterEntries, "v");
                     return !Arrays.equals(log.snapshot(), sent);

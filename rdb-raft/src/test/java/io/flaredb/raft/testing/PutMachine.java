@@ -17,16 +17,18 @@ import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
-/** Puts what entries of the form {@code key=value} say, and answers with their index. */
+/**
+ * A state machine that applies entries of the form {@code key=value} and returns their log indexes.
+ */
 public final class PutMachine implements StateMachine<Long> {
     private final RegionId region;
     private final StorageEngine engine;
     volatile byte[] description = new byte[0];
     public volatile List<RaftPeer> lastMembers = List.of();
     public volatile boolean failsWhenInstalled;
-    public volatile @Nullable Object lastDecoded; // of the last entry
+    public volatile @Nullable Object lastDecoded; // of the last applied entry
 
-    /** Nothing is applied while somebody holds it. */
+    /** A test holds this lock to block {@link #apply}. */
     public final Lock applying = new ReentrantLock();
 
     public PutMachine(RegionId region, StorageEngine engine) {
@@ -39,7 +41,7 @@ public final class PutMachine implements StateMachine<Long> {
     }
 
     @Override
-    @SuppressWarnings("LockNotBeforeTry") // it only waits for the lock
+    @SuppressWarnings("LockNotBeforeTry") // the lock is only a barrier
     public List<Long> apply(List<Entry> entries) {
         List<Long> indexes = new ArrayList<>();
         applying.lock();
@@ -62,7 +64,7 @@ public final class PutMachine implements StateMachine<Long> {
         return indexes;
     }
 
-    /** Regions share an engine, so each has its own keys. */
+    /** Prefixes a key with the region ID, because regions share one storage engine. */
     static Bytes key(RegionId region, String name) {
         return Bytes.utf8("r" + region.value() + "/" + name);
     }
@@ -74,7 +76,7 @@ public final class PutMachine implements StateMachine<Long> {
 
     @Override
     public byte[] describe() {
-        return "described".getBytes(UTF_8);
+        return "metadata".getBytes(UTF_8);
     }
 
     @Override

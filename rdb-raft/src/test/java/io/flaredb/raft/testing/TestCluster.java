@@ -33,7 +33,7 @@ import java.util.concurrent.ThreadLocalRandom;
 import org.awaitility.core.ConditionFactory;
 import org.jspecify.annotations.Nullable;
 
-/** Stores in one process that replicate one region, or several, to each other. */
+/** An in-process cluster of stores that replicate one or more regions. */
 public final class TestCluster implements AutoCloseable {
     public static final RegionId REGION = new RegionId(1);
     public static final Duration DEADLINE = Duration.ofSeconds(60);
@@ -41,8 +41,8 @@ public final class TestCluster implements AutoCloseable {
     public static final RaftTiming QUICK =
             new RaftTiming(Duration.ofMillis(500), Duration.ofMillis(500));
 
-    /** Longer than any pause of a busy machine. */
-    private static final Duration PATIENT = Duration.ofSeconds(20);
+    /** An election timeout that exceeds any pause on a loaded machine. */
+    private static final Duration LONG_ELECTION_TIMEOUT = Duration.ofSeconds(20);
 
     public final long clusterId = ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE);
     final Map<Long, HostAndPort> addresses = new ConcurrentHashMap<>();
@@ -61,7 +61,7 @@ public final class TestCluster implements AutoCloseable {
         this.sendBytesPerSecond = sendBytesPerSecond;
     }
 
-    /** A peer on each store has the store's id. */
+    /** Returns the peer on a store. In tests, the peer ID equals the store ID. */
     public static RaftPeer peer(long storeId) {
         return new RaftPeer(storeId, storeId);
     }
@@ -122,25 +122,27 @@ public final class TestCluster implements AutoCloseable {
     }
 
     RaftGroup<Long> leader(RegionId region) {
-        return soon().until(() -> leaderNow(region), found -> found != null);
+        return eventually().until(() -> currentLeader(region), found -> found != null);
     }
 
     /**
-     * Waits for a leader, which then stays until it hands over. Else a pause of half a second, to
-     * collect garbage say, has another elected.
+     * Waits for a leader and raises the election timeout, so that leadership changes only by
+     * transfer. Otherwise a 500 ms pause, for example for garbage collection, would trigger an
+     * election.
      */
     public void keepLeader() {
-        soon().until(() -> {
-            electAfter(QUICK.electionTimeout());
-            RaftGroup<Long> leader = leader();
-            electAfter(PATIENT);
-            return isFollowedByAll(leader);
-        });
+        eventually()
+                .until(() -> {
+                    electAfter(QUICK.electionTimeout());
+                    RaftGroup<Long> leader = leader();
+                    electAfter(LONG_ELECTION_TIMEOUT);
+                    return isFollowedByAll(leader);
+                });
     }
 
-    /** Sets the election timeout of the replicas that run. */
-    public void electAfter(Duration silence) {
-        replicas().forEach(node -> node.resetElectionTimeoutMs((int) silence.toMillis()));
+    /** Sets the election timeout of the running replicas. */
+    public void electAfter(Duration timeout) {
+        replicas().forEach(node -> node.resetElectionTimeoutMs((int) timeout.toMillis()));
     }
 
     private boolean isFollowedByAll(RaftGroup<Long> leader) {
@@ -152,14 +154,14 @@ public final class TestCluster implements AutoCloseable {
         return NodeManager.getInstance().getNodesByGroupId(PeerIdCodec.group(clusterId, REGION));
     }
 
-    /** Asks at once, then often: most conditions here hold already. */
-    private static ConditionFactory soon() {
+    /** Polls immediately and frequently, because most conditions already hold. */
+    private static ConditionFactory eventually() {
         return await().atMost(DEADLINE)
                 .pollDelay(Duration.ZERO)
                 .pollInterval(Duration.ofMillis(20));
     }
 
-    private @Nullable RaftGroup<Long> leaderNow(RegionId region) {
+    private @Nullable RaftGroup<Long> currentLeader(RegionId region) {
         @Nullable RaftGroup<Long> best = null;
         for (TestStore store : stores.values()) {
             RaftGroup<Long> group = store.groups.get(region);
@@ -172,32 +174,33 @@ public final class TestCluster implements AutoCloseable {
         return best;
     }
 
-    /** Puts, again and again until it is done. */
+    /** Writes a key, retrying until the write succeeds. */
     public void put(String key, String value) {
         put(REGION, key, value);
     }
 
     public void put(RegionId region, String key, String value) {
-        soon().until(() -> {
-            RaftGroup<Long> leader = leaderNow(region);
-            if (leader == null) {
-                return false;
-            }
-            try {
-                leader.propose(PutMachine.put(key, value)).join();
-                return true;
-            } catch (CompletionException e) {
-                if (e.getCause() instanceof RaftFailure) {
-                    return false;
-                }
-                throw e;
-            }
-        });
+        eventually()
+                .until(() -> {
+                    RaftGroup<Long> leader = currentLeader(region);
+                    if (leader == null) {
+                        return false;
+                    }
+                    try {
+                        leader.propose(PutMachine.put(key, value)).join();
+                        return true;
+                    } catch (CompletionException e) {
+                        if (e.getCause() instanceof RaftFailure) {
+                            return false;
+                        }
+                        throw e;
+                    }
+                });
     }
 
     /**
-     * Puts so many keys, numbered from 0 behind a prefix, many at a time; waits for all. Of several
-     * replicas the leader has to be {@linkplain #keepLeader kept}.
+     * Writes {@code count} keys, named with the prefix and a number from 0, in pipelined batches,
+     * and waits for all of them. With several replicas, call {@link #keepLeader} first.
      */
     public void putMany(String prefix, int count, String value) {
         RaftGroup<Long> leader = leader();
@@ -211,17 +214,17 @@ public final class TestCluster implements AutoCloseable {
         }
     }
 
-    /** Makes every store that is up forget the log of all that is there now. */
+    /** Compacts all existing entries out of the log of every running store. */
     public void cutLogs() {
-        for (int i = 0; i < 2; i++) { // the log is cut behind the snapshot before
-            put("cut" + i, "x");
+        for (int i = 0; i < 2; i++) { // JRaft compacts up to the previous snapshot
+            put("compact" + i, "x");
             for (TestStore store : stores.values()) {
-                awaitValue(store.id, "cut" + i, "x");
+                awaitValue(store.id, "compact" + i, "x");
                 group(store.id).snapshot().join();
             }
         }
         for (TestStore store : stores.values()) {
-            soon().until(() -> store.engine.replicas().log(REGION).firstIndex() > 300);
+            eventually().until(() -> store.engine.replicas().log(REGION).firstIndex() > 300);
         }
     }
 
@@ -235,7 +238,7 @@ public final class TestCluster implements AutoCloseable {
     }
 
     public void awaitValue(long storeId, String key, String value) {
-        soon().until(() -> value.equals(get(storeId, key)));
+        eventually().until(() -> value.equals(get(storeId, key)));
     }
 
     public List<RawEntry> contents(long storeId) {

@@ -16,7 +16,7 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 
-/** A store with a real engine and a real server on loopback. */
+/** A store with a real storage engine and a gRPC server on the loopback interface. */
 public final class TestStore implements AutoCloseable {
     public static final StorageOptions SMALL = new StorageOptions(8 << 20, 1 << 20, 1 << 20);
 
@@ -28,9 +28,7 @@ public final class TestStore implements AutoCloseable {
     final Map<RegionId, RaftGroup<Long>> groups = new ConcurrentHashMap<>();
     private final Map<RegionId, PutMachine> machines = new ConcurrentHashMap<>();
 
-    /**
-     * @param addresses where the stores are; this one puts itself there
-     */
+    /** Opens a store and registers its address in {@code addresses}, which all stores share. */
     public TestStore(Path dir, RaftOptions options, Map<Long, HostAndPort> addresses) {
         id = options.storeId();
         engine = StorageEngine.open(dir, SMALL);
@@ -63,7 +61,10 @@ public final class TestStore implements AutoCloseable {
         return machine;
     }
 
-    /** What came with the records of another replica; empty: none came. */
+    /**
+     * Returns the metadata received with the last snapshot, or an empty array if none was
+     * installed.
+     */
     public byte[] description(RegionId region) {
         return machine(region).description;
     }

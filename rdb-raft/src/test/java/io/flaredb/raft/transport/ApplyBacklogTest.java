@@ -8,33 +8,33 @@ class ApplyBacklogTest {
     private static final int MIB = 1 << 20;
 
     private long applied;
-    private final ApplyBacklog entries = new ApplyBacklog(() -> applied);
+    private final ApplyBacklog backlog = new ApplyBacklog(() -> applied);
 
     @Test
-    void countUntilTheyAreApplied() {
+    void countsEntriesUntilApplied() {
         for (int last = 0; last < 10; last++) {
-            entries.add(last, 1, MIB);
+            backlog.add(last, 1, MIB);
         }
-        assertThat(entries.bytes() / MIB).isEqualTo(10);
+        assertThat(backlog.bytes() / MIB).isEqualTo(10);
         applied = 7;
-        assertThat(entries.bytes() / MIB).isEqualTo(3);
+        assertThat(backlog.bytes() / MIB).isEqualTo(3);
         applied = 10;
-        assertThat(entries.bytes()).isZero();
+        assertThat(backlog.bytes()).isZero();
     }
 
-    /** The replica has refused one, and so all behind it, or follows another leader now. */
+    /** Entries are resent after a rejected request or a leader change. */
     @Test
-    void countOnceThoughTheyAreSentAgain() {
+    void countsResentEntriesOnce() {
         for (int round = 0; round < 3; round++) {
             for (int last = 4; last < 10; last++) {
-                entries.add(last, 1, MIB);
+                backlog.add(last, 1, MIB);
             }
         }
-        assertThat(entries.bytes() / MIB).isEqualTo(6);
+        assertThat(backlog.bytes() / MIB).isEqualTo(6);
     }
 
     @Test
-    void areNoneOfAReplicaThatHasStopped() {
+    void isEmptyForStoppedReplica() {
         ApplyBacklog stopped =
                 new ApplyBacklog(() -> {
                     throw new IllegalStateException("the node is not active");

@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 class ConnectionPoolTest {
-    private static final AppendEntriesRequest TO_NOBODY =
+    private static final AppendEntriesRequest UNKNOWN_GROUP_REQUEST =
             AppendEntriesRequest.newBuilder()
                     .setGroupId("c1-r1")
                     .setServerId("1-1:0")
@@ -30,12 +30,12 @@ class ConnectionPoolTest {
                     .setCommittedIndex(0)
                     .build();
 
-    /** Tells on which thread the answer came. */
-    private static final class Arrival implements InvokeCallback {
+    /** Records the thread that delivers the response. */
+    private static final class ThreadRecorder implements InvokeCallback {
         private final CompletableFuture<Thread> thread = new CompletableFuture<>();
 
         @Override
-        public void complete(@Nullable Object answer, @Nullable Throwable failure) {
+        public void complete(@Nullable Object response, @Nullable Throwable failure) {
             if (failure == null) {
                 thread.complete(Thread.currentThread());
             } else {
@@ -49,14 +49,23 @@ class ConnectionPoolTest {
         }
     }
 
-    /** The library takes them for formats: one that is none would end all sending to the store. */
+    /**
+     * JRaft uses error messages as format strings. An invalid one would stop replication to the
+     * store.
+     */
     @Test
-    void failuresAreFormatsWhateverTheAddress() throws Exception {
-        try (ConnectionPool links =
+    void escapesPercentSignInAddress() throws Exception {
+        try (ConnectionPool connections =
                 new ConnectionPool(store -> new HostAndPort("fe80::1%eth0", 1), Runnable::run)) {
-            Arrival arrival = new Arrival();
-            links.to(1).call(FrameType.FRAME_TYPE_APPEND_ENTRIES, TO_NOBODY, arrival, 30_000);
-            assertThatThrownBy(() -> arrival.thread.get(30, TimeUnit.SECONDS))
+            ThreadRecorder callback = new ThreadRecorder();
+            connections
+                    .to(1)
+                    .call(
+                            FrameType.FRAME_TYPE_APPEND_ENTRIES,
+                            UNKNOWN_GROUP_REQUEST,
+                            callback,
+                            30_000);
+            assertThatThrownBy(() -> callback.thread.get(30, TimeUnit.SECONDS))
                     .cause()
                     .satisfies(failure ->
                             assertThat(String.format(failure.getMessage()))
@@ -65,13 +74,13 @@ class ConnectionPoolTest {
     }
 
     @Test
-    void storesShareThreadsWhichEndWhenTheLinksAreClosed() throws Exception {
+    void sharesEventLoopsAndStopsThemOnClose() throws Exception {
         int stores = Runtime.getRuntime().availableProcessors() + 1;
         Set<Thread> threads = new HashSet<>();
         try (RaftService service =
                         new RaftService(
-                                (request, answers) -> {
-                                    throw new AssertionError("nothing is fetched");
+                                (request, responses) -> {
+                                    throw new AssertionError("unexpected snapshot request");
                                 },
                                 new LeaseVoteGuard(Duration.ofSeconds(1)));
                 RpcServer server =
@@ -79,13 +88,18 @@ class ConnectionPoolTest {
                                 new HostAndPort("127.0.0.1", 0),
                                 List.of(service),
                                 Duration.ofMillis(100));
-                ConnectionPool links =
+                ConnectionPool connections =
                         new ConnectionPool(store -> server.address(), Runnable::run)) {
             for (int store = 1; store <= stores; store++) {
-                Arrival arrival = new Arrival();
-                links.to(store)
-                        .call(FrameType.FRAME_TYPE_APPEND_ENTRIES, TO_NOBODY, arrival, 30_000);
-                threads.add(arrival.thread.get(30, TimeUnit.SECONDS));
+                ThreadRecorder callback = new ThreadRecorder();
+                connections
+                        .to(store)
+                        .call(
+                                FrameType.FRAME_TYPE_APPEND_ENTRIES,
+                                UNKNOWN_GROUP_REQUEST,
+                                callback,
+                                30_000);
+                threads.add(callback.thread.get(30, TimeUnit.SECONDS));
             }
         }
         assertThat(threads).hasSizeLessThan(stores);

@@ -18,8 +18,8 @@ class FrameSenderTest {
     private static final int COUNT = 100;
 
     @Test
-    void keepsNoThreadForGoodWhileThereIsAlwaysMoreToSend() {
-        AlwaysMore stream = new AlwaysMore();
+    void releasesCallerThreadUnderContinuousLoad() {
+        FeedbackStream stream = new FeedbackStream();
         stream.sender.send(frame(0));
 
         await().atMost(Duration.ofSeconds(30)).until(() -> stream.sent.size() == COUNT);
@@ -31,8 +31,8 @@ class FrameSenderTest {
         return Frame.newBuilder().setCall(number).build();
     }
 
-    /** A stream on which each message makes another one. */
-    private static final class AlwaysMore implements StreamObserver<Frames> {
+    /** A stream that sends another frame for each message it receives. */
+    private static final class FeedbackStream implements StreamObserver<Frames> {
         final FrameSender sender = new FrameSender(this);
         final List<Long> sent = new CopyOnWriteArrayList<>();
         final Set<Thread> threads = ConcurrentHashMap.newKeySet();

@@ -30,19 +30,19 @@ class FrameTypesTest {
     }
 
     @Test
-    void entriesAreParsedWithoutACopyOfTheirData() throws InvalidProtocolBufferException {
+    void parsesEntriesWithoutCopyingData() throws InvalidProtocolBufferException {
         byte[] bytes = REQUEST.toByteArray();
         AppendEntriesRequest parsed = parse(UnsafeByteOperations.unsafeWrap(bytes));
         assertThat(parsed).isEqualTo(REQUEST);
 
-        bytes[bytes.length - 1] = 'e'; // the data comes last
+        bytes[bytes.length - 1] = 'e'; // the data field is serialized last
         assertThat(parsed.getData().toStringUtf8()).isEqualTo("date");
     }
 
     @Test
-    void entriesWithSomethingElseBehindThemAreRefused() {
-        ByteString endOfAGroup = ByteString.copyFrom(new byte[] {12});
-        assertThatThrownBy(() -> parse(REQUEST.toByteString().concat(endOfAGroup)))
+    void rejectsTrailingBytes() {
+        ByteString endGroupTag = ByteString.copyFrom(new byte[] {12});
+        assertThatThrownBy(() -> parse(REQUEST.toByteString().concat(endGroupTag)))
                 .isInstanceOf(InvalidProtocolBufferException.class);
     }
 }

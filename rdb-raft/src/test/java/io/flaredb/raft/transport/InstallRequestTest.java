@@ -28,7 +28,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** A request that is answered when a region is copied, which may take hours. */
+/** Tests the InstallSnapshot RPC, whose response may take hours. */
 @Timeout(60)
 class InstallRequestTest {
     private static final InstallSnapshotRequest REQUEST =
@@ -44,20 +44,20 @@ class InstallRequestTest {
                                     .setLastIncludedTerm(1))
                     .build();
 
-    private static final LeaseVoteGuard ELECTIONS = new LeaseVoteGuard(Duration.ofSeconds(1));
+    private static final LeaseVoteGuard VOTE_GUARD = new LeaseVoteGuard(Duration.ofSeconds(1));
 
     private final CountDownLatch busy = new CountDownLatch(1);
-    private final BlockingQueue<Runnable> waiting = new LinkedBlockingQueue<>();
-    private Runnable closing = () -> {};
+    private final BlockingQueue<Runnable> queuedInstalls = new LinkedBlockingQueue<>();
+    private Runnable cleanup = () -> {};
 
     @AfterEach
     void stop() {
         busy.countDown();
-        closing.run();
+        cleanup.run();
     }
 
-    /** Asks a store all of whose threads for installations are busy. */
-    private CompletableFuture<Object> askBusyStore(BlockingQueue<Runnable> queue)
+    /** Sends the request to a store whose snapshot install threads are all busy. */
+    private CompletableFuture<Object> sendToBusyStore(BlockingQueue<Runnable> queue)
             throws RemotingException {
         ThreadPoolExecutor pool = new ThreadPoolExecutor(1, 1, 1, TimeUnit.MINUTES, queue);
         pool.execute(() -> {
@@ -69,30 +69,30 @@ class InstallRequestTest {
         });
         RaftService service =
                 new RaftService(
-                        (request, answers) -> {
-                            throw new AssertionError("nothing is fetched");
+                        (request, responses) -> {
+                            throw new AssertionError("unexpected snapshot request");
                         },
-                        ELECTIONS,
+                        VOTE_GUARD,
                         pool);
         RpcServer server =
                 RpcServer.start(
                         new HostAndPort("127.0.0.1", 0), List.of(service), Duration.ofMillis(100));
-        ConnectionPool links = links(server.address());
-        closing =
+        ConnectionPool connections = connectTo(server.address());
+        cleanup =
                 () -> {
                     server.close();
                     service.close();
-                    links.close();
+                    connections.close();
                 };
-        CompletableFuture<Object> answer = new CompletableFuture<>();
+        CompletableFuture<Object> response = new CompletableFuture<>();
         InvokeCallback callback =
                 new InvokeCallback() {
                     @Override
                     public void complete(Object result, Throwable failure) {
                         if (failure == null) {
-                            answer.complete(result);
+                            response.complete(result);
                         } else {
-                            answer.completeExceptionally(failure);
+                            response.completeExceptionally(failure);
                         }
                     }
 
@@ -101,34 +101,36 @@ class InstallRequestTest {
                         return Runnable::run;
                     }
                 };
-        NodeOptions options = new TransportOptions(links, ELECTIONS, new AtomicInteger(), () -> 0);
-        links.to(2)
+        NodeOptions options =
+                new TransportOptions(connections, VOTE_GUARD, new AtomicInteger(), () -> 0);
+        connections
+                .to(2)
                 .call(
                         FrameType.FRAME_TYPE_INSTALL_SNAPSHOT,
                         REQUEST,
                         callback,
                         options.getRpcInstallSnapshotTimeout());
-        return answer;
+        return response;
     }
 
-    private static ConnectionPool links(HostAndPort address) {
+    private static ConnectionPool connectTo(HostAndPort address) {
         return new ConnectionPool(store -> address, Runnable::run);
     }
 
     @Test
-    void isNotGivenUpWhileARegionIsCopied() {
-        try (ConnectionPool links = links(new HostAndPort("127.0.0.1", 1))) {
+    void timeoutAllowsLongTransfers() {
+        try (ConnectionPool connections = connectTo(new HostAndPort("127.0.0.1", 1))) {
             int timeoutMillis =
-                    new TransportOptions(links, ELECTIONS, new AtomicInteger(), () -> 0)
+                    new TransportOptions(connections, VOTE_GUARD, new AtomicInteger(), () -> 0)
                             .getRpcInstallSnapshotTimeout();
             assertThat(Duration.ofMillis(timeoutMillis)).isGreaterThan(Duration.ofHours(10));
         }
     }
 
     @Test
-    void isRefusedWhereTooManyRegionsAreCopiedAlready() throws Exception {
-        Object answer = askBusyStore(new SynchronousQueue<>()).get(30, TimeUnit.SECONDS);
-        assertThat(answer)
+    void returnsBusyWhenInstallPoolIsFull() throws Exception {
+        Object response = sendToBusyStore(new SynchronousQueue<>()).get(30, TimeUnit.SECONDS);
+        assertThat(response)
                 .isInstanceOfSatisfying(
                         ErrorResponse.class,
                         error ->
@@ -137,11 +139,12 @@ class InstallRequestTest {
     }
 
     @Test
-    void failsWhenTheStoreThatCopiesIsGone() throws Exception {
-        CompletableFuture<Object> answer = askBusyStore(waiting);
-        assertThat(waiting.poll(30, TimeUnit.SECONDS)).isNotNull(); // it has arrived
-        closing.run();
-        assertThatThrownBy(() -> answer.get(30, TimeUnit.SECONDS))
+    void failsWhenFollowerStops() throws Exception {
+        CompletableFuture<Object> response = sendToBusyStore(queuedInstalls);
+        assertThat(queuedInstalls.poll(30, TimeUnit.SECONDS))
+                .isNotNull(); // the request has arrived
+        cleanup.run();
+        assertThatThrownBy(() -> response.get(30, TimeUnit.SECONDS))
                 .hasCauseInstanceOf(RemotingException.class);
     }
 }

@@ -8,17 +8,17 @@ import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import org.junit.jupiter.api.Test;
 
 class RemovalNoticeTest {
-    private static final String STAYS = "1-1:0";
-    private static final String GOES = "2-2:0";
+    private static final String REMAINING_PEER = "1-1:0";
+    private static final String REMOVED_PEER = "2-2:0";
     private static final EntryMeta DATA = entry(EntryType.ENTRY_TYPE_DATA).build();
     private static final EntryMeta JOINT =
             entry(EntryType.ENTRY_TYPE_CONFIGURATION)
-                    .addPeers(STAYS)
-                    .addOldPeers(STAYS)
-                    .addOldPeers(GOES)
+                    .addPeers(REMAINING_PEER)
+                    .addOldPeers(REMAINING_PEER)
+                    .addOldPeers(REMOVED_PEER)
                     .build();
     private static final EntryMeta FINAL =
-            entry(EntryType.ENTRY_TYPE_CONFIGURATION).addPeers(STAYS).build();
+            entry(EntryType.ENTRY_TYPE_CONFIGURATION).addPeers(REMAINING_PEER).build();
 
     private static EntryMeta.Builder entry(EntryType type) {
         return EntryMeta.newBuilder().setTerm(1).setType(type);
@@ -28,7 +28,7 @@ class RemovalNoticeTest {
         AppendEntriesRequest.Builder request =
                 AppendEntriesRequest.newBuilder()
                         .setGroupId("c1-r1")
-                        .setServerId(STAYS)
+                        .setServerId(REMAINING_PEER)
                         .setPeerId(receiver)
                         .setTerm(1)
                         .setPrevLogTerm(1)
@@ -41,14 +41,14 @@ class RemovalNoticeTest {
     }
 
     @Test
-    void isToldToWhoGoesOnlyOnceItIsCommitted() {
-        assertThat(isPremature(GOES, 9, DATA, DATA, FINAL)).isTrue();
-        assertThat(isPremature(GOES, 10, DATA, DATA, FINAL)).isFalse();
+    void withholdsRemovalEntryUntilCommitted() {
+        assertThat(isPremature(REMOVED_PEER, 9, DATA, DATA, FINAL)).isTrue();
+        assertThat(isPremature(REMOVED_PEER, 10, DATA, DATA, FINAL)).isFalse();
     }
 
     @Test
-    void isNoneForWhoStaysOrHasASayStill() {
-        assertThat(isPremature(STAYS, 7, DATA, JOINT, FINAL)).isFalse();
-        assertThat(isPremature(GOES, 7, DATA, JOINT)).isFalse();
+    void allowsJointEntryAndEntriesForRemainingPeers() {
+        assertThat(isPremature(REMAINING_PEER, 7, DATA, JOINT, FINAL)).isFalse();
+        assertThat(isPremature(REMOVED_PEER, 7, DATA, JOINT)).isFalse();
     }
 }

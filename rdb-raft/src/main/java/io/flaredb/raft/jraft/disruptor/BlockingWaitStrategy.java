@@ -1,4 +1,4 @@
 package io.flaredb.raft.jraft.disruptor;
 
-/** Means nothing here, see {@link WaitStrategy}. */
+/** A placeholder for the Disruptor class of the same name; see {@link WaitStrategy}. */
 public final class BlockingWaitStrategy implements WaitStrategy {}

@@ -4,54 +4,57 @@ import io.flaredb.shaded.jraft.storage.impl.LogManagerImpl;
 import java.util.concurrent.ThreadFactory;
 import org.jspecify.annotations.Nullable;
 
-/** A queue and who takes what is in it. */
+/** Connects a {@link RingBuffer} to its event handler and controls its lifecycle. */
 public final class Disruptor<T> {
-    private final EventFactory<T> events;
+    private final EventFactory<T> eventFactory;
     private final int size;
     private @Nullable EventHandler<? super T> handler;
-    private @Nullable ExceptionHandler<? super T> failures;
+    private @Nullable ExceptionHandler<? super T> exceptionHandler;
     private @Nullable RingBuffer<T> queue;
 
     /**
-     * @param size how many events may wait before {@link RingBuffer#tryPublishEvent} refuses more
-     * @param threads not asked for any, see {@link io.flaredb.raft.scheduler.RaftScheduler}
+     * Creates a queue that has not been started.
+     *
+     * @param size the number of pending events at which {@link RingBuffer#tryPublishEvent} fails
+     * @param threads unused; handlers run on the {@link io.flaredb.raft.scheduler.RaftScheduler}
      */
     public Disruptor(
-            EventFactory<T> events,
+            EventFactory<T> eventFactory,
             int size,
             ThreadFactory threads,
             ProducerType producers,
-            WaitStrategy waiting) {
-        this.events = events;
+            WaitStrategy waitStrategy) {
+        this.eventFactory = eventFactory;
         this.size = size;
     }
 
-    /** Exactly one handler, before {@link #start}. */
+    /** Sets the event handler. Exactly one handler must be set before {@link #start}. */
     @SafeVarargs
     @SuppressWarnings("varargs")
     public final EventHandlerGroup<T> handleEventsWith(EventHandler<? super T>... handlers) {
         if (handlers.length != 1 || handler != null) {
-            throw new IllegalStateException("a queue has one handler");
+            throw new IllegalStateException("a queue must have exactly one event handler");
         }
         handler = handlers[0];
         return new EventHandlerGroup<>();
     }
 
-    /** Before {@link #start}. */
+    /** Sets the exception handler. Must be called before {@link #start}. */
     public void setDefaultExceptionHandler(ExceptionHandler<? super T> handler) {
-        failures = handler;
+        exceptionHandler = handler;
     }
 
     public RingBuffer<T> start() {
-        if (handler == null || failures == null || queue != null) {
-            throw new IllegalStateException("a queue starts once, with its handlers");
+        if (handler == null || exceptionHandler == null || queue != null) {
+            throw new IllegalStateException(
+                    "a queue can be started only once, after its handlers are set");
         }
-        boolean ofLog = handler.getClass().getEnclosingClass() == LogManagerImpl.class;
-        queue = new RingBuffer<>(events, size, handler, failures, ofLog);
+        boolean logQueue = handler.getClass().getEnclosingClass() == LogManagerImpl.class;
+        queue = new RingBuffer<>(eventFactory, size, handler, exceptionHandler, logQueue);
         return queue;
     }
 
-    /** See {@link RingBuffer#end}. */
+    /** Drains and stops the queue; see {@link RingBuffer#end}. */
     public void shutdown() {
         if (queue != null) {
             queue.end();

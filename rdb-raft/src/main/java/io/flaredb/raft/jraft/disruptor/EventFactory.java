@@ -1,6 +1,6 @@
 package io.flaredb.raft.jraft.disruptor;
 
-/** Makes what a queue carries. */
+/** Creates the event objects of a queue. */
 public interface EventFactory<T> {
     T newInstance();
 }

@@ -1,12 +1,12 @@
 package io.flaredb.raft.jraft.disruptor;
 
-/** Takes a queue's events, one at a time, in their order. */
+/** Processes the events of a queue one at a time, in publication order. */
 public interface EventHandler<T> {
     /**
-     * Takes the next event.
+     * Processes the next event.
      *
-     * @param endOfBatch nothing else was waiting when the batch began that this event is the last
-     *     of
+     * @param endOfBatch whether this is the last of the events that were pending when the batch
+     *     started
      */
     void onEvent(T event, long sequence, boolean endOfBatch) throws Exception;
 }

@@ -1,7 +1,7 @@
 package io.flaredb.raft.jraft.disruptor;
 
-/** What {@link Disruptor#handleEventsWith} answers; the library does nothing with it. */
-@SuppressWarnings("UnusedTypeParameter") // as the library's has it
+/** The return type of {@link Disruptor#handleEventsWith}. JRaft ignores the value. */
+@SuppressWarnings("UnusedTypeParameter") // matches the original signature
 public final class EventHandlerGroup<T> {
     EventHandlerGroup() {}
 }

@@ -1,11 +1,11 @@
 package io.flaredb.raft.jraft.disruptor;
 
-/** Fills an event that is to be published. */
+/** Populates an event before it is published. */
 public interface EventTranslator<T> {
     /**
-     * Fills it, on the thread that publishes.
+     * Populates the event on the publishing thread.
      *
-     * @param sequence always 0: the library does not look at it
+     * @param sequence always 0; JRaft does not use it
      */
     void translateTo(T event, long sequence);
 }

@@ -1,12 +1,15 @@
 package io.flaredb.raft.jraft.disruptor;
 
-/** Told what an {@link EventHandler} throws; the queue then goes on with the next event. */
+/**
+ * Receives the exceptions thrown by an {@link EventHandler}. The queue then continues with the next
+ * event.
+ */
 public interface ExceptionHandler<T> {
     void handleEventException(Throwable failure, long sequence, T event);
 
-    /** Never called here. */
+    /** Never called by this implementation. */
     void handleOnStartException(Throwable failure);
 
-    /** Never called here. */
+    /** Never called by this implementation. */
     void handleOnShutdownException(Throwable failure);
 }

@@ -1,7 +1,7 @@
 package io.flaredb.raft.jraft.disruptor;
 
-/** Who may publish. */
+/** Specifies which threads may publish to a queue. */
 public enum ProducerType {
-    /** Any thread. */
+    /** Any thread may publish. */
     MULTI
 }

@@ -9,63 +9,65 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * A queue whose events are handled one at a time, in their order, by whichever of the {@link
- * RaftScheduler} has time. What one event's handler did is seen by the next one's.
+ * An event queue that runs its handler on the {@link RaftScheduler}. Events are processed one at a
+ * time in publication order, and each handler call happens-before the next.
  *
- * <p>Thread-safe; publishing never waits. Only {@link #tryPublishEvent} heeds the size: whoever
- * publishes otherwise is the library itself, between its own steps, perhaps with a lock that the
- * handler needs to make room.
+ * <p>Thread-safe. Publishing never blocks, and only {@link #tryPublishEvent} enforces the capacity.
+ * JRaft calls {@link #publishEvent} between its internal stages, sometimes while holding a lock
+ * that the handler needs, so blocking there could deadlock.
  */
 public final class RingBuffer<E> implements GroupQueue {
-    private static final long LOOK_AGAIN_NANOS = 100_000;
+    private static final long DRAIN_POLL_NANOS = 100_000;
 
-    private final EventFactory<E> events;
+    private final EventFactory<E> eventFactory;
     private final int size;
     private final EventHandler<? super E> handler;
-    private final ExceptionHandler<? super E> failures;
-    private final boolean ofLog;
-    private final Queue<E> waiting = new ConcurrentLinkedQueue<>();
-    private final AtomicInteger count = new AtomicInteger(); // of those that surely wait
-    private final AtomicBoolean scheduled = new AtomicBoolean(); // to be run, or running
-    private volatile boolean ended;
-    private long handled; // by whoever runs it
+    private final ExceptionHandler<? super E> exceptionHandler;
+    private final boolean logQueue;
+    private final Queue<E> pending = new ConcurrentLinkedQueue<>();
+    private final AtomicInteger count = new AtomicInteger(); // a lower bound of the pending events
+    private final AtomicBoolean scheduled = new AtomicBoolean(); // scheduled or running
+    private volatile boolean stopped;
+    private long sequence; // accessed only by the thread that runs the queue
 
     /**
-     * @param size how many events may wait before {@link #tryPublishEvent} refuses more
-     * @param ofLog whether the handler writes to the group's log
+     * Creates an empty queue.
+     *
+     * @param size the number of pending events at which {@link #tryPublishEvent} fails
+     * @param logQueue whether the handler writes to the group's log
      */
     public RingBuffer(
-            EventFactory<E> events,
+            EventFactory<E> eventFactory,
             int size,
             EventHandler<? super E> handler,
-            ExceptionHandler<? super E> failures,
-            boolean ofLog) {
-        this.events = events;
+            ExceptionHandler<? super E> exceptionHandler,
+            boolean logQueue) {
+        this.eventFactory = eventFactory;
         this.size = size;
         this.handler = handler;
-        this.failures = failures;
-        this.ofLog = ofLog;
+        this.exceptionHandler = exceptionHandler;
+        this.logQueue = logQueue;
     }
 
-    public void publishEvent(EventTranslator<E> filling) {
-        E event = events.newInstance();
-        filling.translateTo(event, 0);
-        waiting.add(event);
+    public void publishEvent(EventTranslator<E> translator) {
+        E event = eventFactory.newInstance();
+        translator.translateTo(event, 0);
+        pending.add(event);
         count.incrementAndGet();
         schedule();
     }
 
-    /** Publishes unless as many events wait as the queue may hold. */
-    public boolean tryPublishEvent(EventTranslator<E> filling) {
+    /** Publishes an event, or returns false if the queue is full. */
+    public boolean tryPublishEvent(EventTranslator<E> translator) {
         if (!hasAvailableCapacity(1)) {
             return false;
         }
-        publishEvent(filling);
+        publishEvent(translator);
         return true;
     }
 
-    public boolean hasAvailableCapacity(int wanted) {
-        return remainingCapacity() >= wanted;
+    public boolean hasAvailableCapacity(int required) {
+        return remainingCapacity() >= required;
     }
 
     public long remainingCapacity() {
@@ -78,22 +80,25 @@ public final class RingBuffer<E> implements GroupQueue {
 
     @Override
     public boolean isOfLog() {
-        return ofLog;
+        return logQueue;
     }
 
     @Override
     public boolean writesOnce() {
-        return ofLog && count.get() == 1;
+        return logQueue && count.get() == 1;
     }
 
-    /** Handles what waits now as one batch. Only the {@link RaftScheduler} call it. */
+    /**
+     * Processes the currently pending events as one batch. Only the {@link RaftScheduler} calls
+     * this method.
+     */
     @Override
     public void run() {
         try {
-            for (int left = count.get(); left > 0; left--) {
-                E next = waiting.remove();
+            for (int remaining = count.get(); remaining > 0; remaining--) {
+                E next = pending.remove();
                 try {
-                    handle(next, left == 1);
+                    handle(next, remaining == 1);
                 } finally {
                     count.decrementAndGet();
                 }
@@ -108,18 +113,18 @@ public final class RingBuffer<E> implements GroupQueue {
 
     private void handle(E event, boolean endOfBatch) {
         try {
-            handler.onEvent(event, handled, endOfBatch);
-        } catch (Throwable e) { // the library's to judge, whatever it is
-            failures.handleEventException(e, handled, event);
+            handler.onEvent(event, sequence, endOfBatch);
+        } catch (Throwable e) { // JRaft's exception handler decides how to react
+            exceptionHandler.handleEventException(e, sequence, event);
         }
-        handled++;
+        sequence++;
     }
 
     private void schedule() {
-        if (!ended && !scheduled.get() && scheduled.compareAndSet(false, true)) {
+        if (!stopped && !scheduled.get() && scheduled.compareAndSet(false, true)) {
             try {
                 RaftScheduler.run(this);
-            } catch (Error e) { // the caller's stack is full, say: the next one tries again
+            } catch (Error e) { // For example a stack overflow. The next publisher retries.
                 scheduled.set(false);
                 throw e;
             }
@@ -127,13 +132,13 @@ public final class RingBuffer<E> implements GroupQueue {
     }
 
     /**
-     * Waits until all that was published is handled; what comes later never is. Not to be called by
-     * a handler.
+     * Waits until all published events have been processed, then stops the queue. Later events are
+     * never processed. A handler must not call this method.
      */
     public void end() {
         while (scheduled.get() || count.get() > 0) {
-            LockSupport.parkNanos(this, LOOK_AGAIN_NANOS);
+            LockSupport.parkNanos(this, DRAIN_POLL_NANOS);
         }
-        ended = true;
+        stopped = true;
     }
 }

@@ -2,7 +2,7 @@ package io.flaredb.raft.jraft.disruptor;
 
 import java.util.concurrent.TimeUnit;
 
-/** Means nothing here, see {@link WaitStrategy}. */
+/** A placeholder for the Disruptor class of the same name; see {@link WaitStrategy}. */
 public final class TimeoutBlockingWaitStrategy implements WaitStrategy {
     public TimeoutBlockingWaitStrategy(long timeout, TimeUnit unit) {}
 }

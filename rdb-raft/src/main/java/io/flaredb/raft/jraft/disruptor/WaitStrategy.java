@@ -1,4 +1,7 @@
 package io.flaredb.raft.jraft.disruptor;
 
-/** How a queue's own thread would wait. Means nothing here: no queue has one. */
+/**
+ * A placeholder for the Disruptor's wait strategy. It has no effect, because queues have no
+ * dedicated threads in this implementation.
+ */
 public interface WaitStrategy {}
