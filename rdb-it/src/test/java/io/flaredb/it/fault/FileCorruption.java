@@ -15,13 +15,13 @@ import java.util.stream.Stream;
 
 /** Simulates on-disk corruption by changing random bytes in one kind of database file. */
 public enum FileCorruption {
-    /** Raft log segments. */
-    RAFT_LOG(".*/raft-log/\\d+\\.log"),
-    /** RocksDB's WAL, which holds region metadata and other entries that are not yet flushed. */
-    WAL("(?!.*/raft-log/).*/\\d+\\.log"),
-    /** SST files. */
-    SST(".*/\\d+\\.sst"),
-    /** RocksDB's manifest, which lists the SST and WAL files. */
+    /** The Raft log's WAL and SST files, or its segments. */
+    RAFT_LOG(".*/raft(-log)?/\\d+\\.(log|sst)"),
+    /** The data instance's WAL, which holds region metadata that is not yet flushed. */
+    WAL("(?!.*/raft(-log)?/).*/\\d+\\.log"),
+    /** The data instance's SST files. */
+    SST("(?!.*/raft/).*/\\d+\\.sst"),
+    /** The manifest of either RocksDB instance, which lists the SST and WAL files. */
     MANIFEST(".*/MANIFEST-\\d+");
 
     private static final int MAX_FLIPS = 4;
