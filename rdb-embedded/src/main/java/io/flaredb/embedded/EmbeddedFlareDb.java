@@ -17,7 +17,7 @@ import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
-import io.flaredb.storage.datadir.DataDirectoryChecks;
+import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.engine.StorageEngine;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -74,7 +74,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
 
     private Backend openStore(
             Path dataDir, PlacementDriver driver, FatalErrorLatch fatal, Timer timer) {
-        if (!DataDirectoryChecks.isOne(dataDir) && !driver.stores().isEmpty()) {
+        if (!DataDirectory.isDataDirectory(dataDir) && !driver.stores().isEmpty()) {
             // A new one would hold nothing, and the cluster would know it for good.
             throw new RequestRejectedException(
                     "data folder "
@@ -181,14 +181,14 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             if (Files.exists(dataDir.resolve("pd")) || Files.exists(dataDir.resolve("store"))) {
                 return;
             }
-            if (DataDirectoryChecks.isOne(dataDir)) {
+            if (DataDirectory.isDataDirectory(dataDir)) {
                 throw new RequestRejectedException(
                         "data folder "
                                 + dataDir
                                 + " is that of a single pd or server: allowed are an empty folder,"
                                 + " or one of an embedded store or flaredb dev");
             }
-            DataDirectoryChecks.refuseForeignFiles(dataDir);
+            DataDirectory.rejectForeignFiles(dataDir);
         } catch (IOException e) {
             throw new RequestRejectedException(
                     "data folder " + dataDir + " cannot be used: " + e, e);

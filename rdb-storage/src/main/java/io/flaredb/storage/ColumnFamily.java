@@ -4,7 +4,6 @@ import io.flaredb.kv.session.SessionKeys;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.meta.StateKey;
 import java.nio.charset.StandardCharsets;
-import org.jspecify.annotations.Nullable;
 
 /** The column families of a store. */
 public enum ColumnFamily {
@@ -34,14 +33,5 @@ public enum ColumnFamily {
 
     public byte[] nameBytes() {
         return familyName.getBytes(StandardCharsets.UTF_8);
-    }
-
-    public static @Nullable ColumnFamily named(String name) {
-        for (ColumnFamily family : values()) {
-            if (family.familyName.equals(name)) {
-                return family;
-            }
-        }
-        return null;
     }
 }

@@ -14,7 +14,7 @@ public final class RocksErrors {
             return corruption(folder, e);
         }
         return new DataDirectoryUnusableException(
-                "data folder " + folder + " cannot be opened: " + reason(e), e);
+                "data directory " + folder + " cannot be opened: " + reason(e), e);
     }
 
     public static StorageException onRead(Path folder, RocksDBException e) {
@@ -22,39 +22,25 @@ public final class RocksErrors {
             return corruption(folder, e);
         }
         return new ReadFailedException(
-                "data folder " + folder + " cannot be read: " + reason(e), e);
+                "data directory " + folder + " cannot be read: " + reason(e), e);
     }
 
     public static StorageException onWrite(Path folder, RocksDBException e) {
-        if (isCorruption(e)) {
-            return corruption(folder, e);
-        }
         if (isStall(e)) {
             return new NotWritableException(
-                    "data folder " + folder + " is not writable: flushing or compacting has failed",
+                    "data directory "
+                            + folder
+                            + " is not writable: flushing or compacting has failed",
                     e);
         }
-        return new WriteFailedException(
-                "writing to data folder "
-                        + folder
-                        + " failed, the outcome is unknown: "
-                        + reason(e),
-                e);
+        return asDiskWrite(e).toStorageException(folder);
     }
 
-    /**
-     * Says as RocksDB would that a file beside it cannot be written, so that it ends alike.
-     *
-     * @param diskFull whether that is why
-     */
-    public static RocksDBException besideRocks(Throwable e, boolean diskFull) {
-        Status.Code code =
-                e instanceof DataCorruptionException ? Status.Code.Corruption : Status.Code.IOError;
-        Status.SubCode detail = diskFull ? Status.SubCode.NoSpace : Status.SubCode.None;
-        String message = String.valueOf(e.getMessage());
-        RocksDBException failure = new RocksDBException(message, new Status(code, detail, message));
-        failure.initCause(e);
-        return failure;
+    /** Converts a failed write or fsync into the exception that all Raft log engines throw. */
+    public static DiskWriteException asDiskWrite(RocksDBException e) {
+        return isCorruption(e)
+                ? new DiskWriteException(DiskWriteException.Kind.CORRUPTION, reason(e), e)
+                : DiskWriteException.of(e, isDiskFull(e));
     }
 
     static boolean isCorruption(RocksDBException e) {
@@ -77,7 +63,7 @@ public final class RocksErrors {
 
     private static DataCorruptionException corruption(Path folder, RocksDBException e) {
         return new DataCorruptionException(
-                "data folder " + folder + " is damaged: " + e.getMessage(), e);
+                "data directory " + folder + " is corrupt: " + e.getMessage(), e);
     }
 
     private static Status.@Nullable Code code(RocksDBException e) {

@@ -3,6 +3,7 @@ package io.flaredb.storage;
 import com.sun.management.OperatingSystemMXBean;
 import io.flaredb.storage.buffer.WriteBuffer;
 import java.lang.management.ManagementFactory;
+import org.jspecify.annotations.Nullable;
 
 /**
  * How a storage engine uses memory.
@@ -13,8 +14,15 @@ import java.lang.management.ManagementFactory;
  *     them; outside the heap, taken when the engine is opened; 0: none, or 1 MiB to 1 TiB
  * @param writeBufferBytes unflushed writes held per column family before they are flushed; 64 KiB
  *     to 4 GiB
+ * @param raftLogEngine the Raft log engine of a new data directory, which must match that of an
+ *     existing one; null selects the recorded engine, or {@link RaftLogEngine#ROCKSDB} for a new
+ *     directory
  */
-public record StorageOptions(long blockCacheBytes, long recordCacheBytes, long writeBufferBytes) {
+public record StorageOptions(
+        long blockCacheBytes,
+        long recordCacheBytes,
+        long writeBufferBytes,
+        @Nullable RaftLogEngine raftLogEngine) {
     private static final long KIB = 1024;
     private static final long MIB = 1024 * KIB;
     private static final long GIB = 1024 * MIB;
@@ -34,6 +42,16 @@ public record StorageOptions(long blockCacheBytes, long recordCacheBytes, long w
             check("storage.record-cache-bytes", recordCacheBytes, "0, ", MIB, 1024 * GIB);
         }
         check("storage.write-buffer-bytes", writeBufferBytes, 64 * KIB, 4 * GIB);
+    }
+
+    /** Creates options that do not request a specific Raft log engine. */
+    public StorageOptions(long blockCacheBytes, long recordCacheBytes, long writeBufferBytes) {
+        this(blockCacheBytes, recordCacheBytes, writeBufferBytes, null);
+    }
+
+    /** Returns a copy with a different {@link #raftLogEngine}. */
+    public StorageOptions withRaftLogEngine(@Nullable RaftLogEngine engine) {
+        return new StorageOptions(blockCacheBytes, recordCacheBytes, writeBufferBytes, engine);
     }
 
     /** 128 MiB for blocks, 64 MiB for records, write buffers of 32 MiB. */

@@ -3,8 +3,8 @@ package io.flaredb.storage;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
-import io.flaredb.storage.datadir.StoredFamilies;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -28,7 +28,12 @@ public abstract class EngineTest {
 
     @BeforeEach
     void openEngine() {
-        engine = StorageEngine.open(dir, SMALL);
+        engine = StorageEngine.open(dir, options());
+    }
+
+    /** Returns the options with which the data directory is created. */
+    protected StorageOptions options() {
+        return SMALL;
     }
 
     @AfterEach
@@ -70,7 +75,7 @@ public abstract class EngineTest {
 
     private static void withRocks(Path dir, RocksUse use) throws RocksDBException {
         List<ColumnFamilyDescriptor> families = new ArrayList<>();
-        for (ColumnFamily family : StoredFamilies.list(dir)) {
+        for (ColumnFamily family : RocksStore.storedFamilies(dir)) {
             families.add(new ColumnFamilyDescriptor(family.nameBytes()));
         }
         List<ColumnFamilyHandle> handles = new ArrayList<>();

@@ -24,7 +24,7 @@ public final class RawStore {
     private RawStore() {}
 
     public static void put(Path dir, ColumnFamily family, Bytes key, byte[] value) {
-        try (DataDirectory folder = DataDirectory.hold(dir);
+        try (DataDirectory folder = DataDirectory.lock(dir);
                 RocksStore database =
                         RocksStore.open(folder, StorageOptions.defaults(), new RowCache(0));
                 WriteBatch batch = new WriteBatch()) {
@@ -36,7 +36,7 @@ public final class RawStore {
     }
 
     public static byte @Nullable [] get(Path dir, ColumnFamily family, Bytes key) {
-        try (DataDirectory folder = DataDirectory.hold(dir);
+        try (DataDirectory folder = DataDirectory.lock(dir);
                 RocksStore database =
                         RocksStore.open(folder, StorageOptions.defaults(), new RowCache(0))) {
             return database.get(family, key.unsafeArray());
@@ -46,7 +46,7 @@ public final class RawStore {
     /** All keys of a column family in order. */
     public static List<byte[]> keys(Path dir, ColumnFamily family) {
         List<byte[]> keys = new ArrayList<>();
-        try (DataDirectory folder = DataDirectory.hold(dir);
+        try (DataDirectory folder = DataDirectory.lock(dir);
                 RocksStore database =
                         RocksStore.open(folder, StorageOptions.defaults(), new RowCache(0));
                 ReadOptions options = new ReadOptions();

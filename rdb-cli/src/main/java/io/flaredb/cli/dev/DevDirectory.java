@@ -3,7 +3,7 @@ package io.flaredb.cli.dev;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.storage.DataDirectoryUnusableException;
-import io.flaredb.storage.datadir.DataDirectoryChecks;
+import io.flaredb.storage.datadir.DataDirectory;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
@@ -76,20 +76,20 @@ record DevDirectory(Path path) {
      * @throws CommandException if the directory is missing
      */
     void checkStoreExists(boolean pdHasStore) {
-        if (pdHasStore && !DataDirectoryChecks.isOne(onlyStore())) {
+        if (pdHasStore && !DataDirectory.isOne(onlyStore())) {
             throw unusable(
                     "has no \"store\" subdirectory, but its PD has a registered store; restore the subdirectory");
         }
     }
 
     private void checkForForeignFiles() {
-        if (DataDirectoryChecks.isOne(path)) {
+        if (DataDirectory.isOne(path)) {
             throw unusable(
                     "belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb server'");
         }
         boolean hasLayout = Files.exists(pd()) || Files.exists(onlyStore()) || stores() > 0;
         if (!hasLayout && Files.isDirectory(path)) {
-            DataDirectoryChecks.refuseForeignFiles(path);
+            DataDirectory.refuseForeignFiles(path);
         }
     }
 

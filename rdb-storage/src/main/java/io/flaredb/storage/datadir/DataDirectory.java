@@ -6,7 +6,6 @@ import io.flaredb.storage.DataDirectoryUnusableException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
-import java.nio.channels.FileLock;
 import java.nio.channels.OverlappingFileLockException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
@@ -28,173 +27,175 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A folder held for one storage engine, from before RocksDB is opened until after it is closed.
+ * A data directory that one storage engine has locked, from before it opens RocksDB until after it
+ * has closed it.
  *
- * <p>The file {@value #CLAIM} says that the folder is FlareDB's, and a lock on it that someone has
- * it open. RocksDB's own lock would do for the second, but tells "taken" apart from other failures
- * only by its text, and is free for a moment whenever the engine reopens the database.
+ * <p>The file {@value #MARKER} identifies a FlareDB data directory, and a lock on that file shows
+ * that the directory is in use. RocksDB's own lock is not sufficient: only the message text
+ * distinguishes a lock conflict from other errors, and the lock is briefly released whenever the
+ * engine reopens the database.
+ *
+ * <p>Thread-safe.
  */
 public final class DataDirectory implements AutoCloseable {
-    static final String CLAIM = "FLAREDB";
+    /** The name of the marker and lock file. */
+    public static final String MARKER = "FLAREDB";
 
-    /** Says who has the folder open: something else each time. */
-    private static final String OPENED = "OPENED";
+    /** Contains a random token that changes each time the directory is opened. */
+    private static final String TOKEN_FILE = "OPENED";
 
-    /** Where RocksDB looks first; without it, it takes a folder for empty. */
-    private static final String ROOT_FILE = "CURRENT";
-
-    /** Table files on their way in or out. */
+    /** Holds the SST files of snapshots that are being sent or received. */
     private static final String STAGING = "staging";
 
-    private static final byte[] CLAIM_TEXT =
-            "A FlareDB data folder. Don't change anything in it.\n"
+    private static final byte[] MARKER_TEXT =
+            "This is a FlareDB data directory. Do not modify its contents.\n"
                     .getBytes(StandardCharsets.UTF_8);
 
+    /** The files that a new file system or an interrupted first start may leave. */
+    private static final Set<String> EXPECTED_FILES = Set.of("lost+found", MARKER);
+
     /**
-     * The folders this process holds. A file lock is the process's, not the engine's: a second
-     * attempt must be refused before it opens the file, since closing it would drop the lock.
+     * The directories that this process has locked. A file lock belongs to the process, and closing
+     * any channel to the file releases it. A second attempt must therefore be rejected before it
+     * opens the file.
      */
-    private static final Set<Path> HELD_HERE = ConcurrentHashMap.newKeySet();
+    private static final Set<Path> LOCKED = ConcurrentHashMap.newKeySet();
 
     private final Path path;
-    private final FileChannel claim;
-    private volatile @Nullable String opened; // what is in that file; null: nothing of ours
+    private final FileChannel marker;
+    private volatile @Nullable String token; // null until it has been written
 
-    private DataDirectory(Path path, FileChannel claim) {
+    private DataDirectory(Path path, FileChannel marker) {
         this.path = path;
-        this.claim = claim;
-    }
-
-    /** To be called once it is sure that nobody else has it open. */
-    public void markOpened() {
-        String who = UUID.randomUUID().toString();
-        try {
-            Files.writeString(path.resolve(OPENED), who);
-            opened = who;
-        } catch (IOException e) {
-            // The disk is full, most likely: then nothing is checked.
-        }
+        this.marker = marker;
     }
 
     /**
-     * Takes the folder, creating it if it is absent.
+     * Locks a data directory, and creates it if it does not exist.
      *
-     * @throws DataDirectoryInUseException if it is taken
-     * @throws DataDirectoryUnusableException if it is no directory, not accessible, or holds
-     *     something that is not FlareDB's
+     * @throws DataDirectoryInUseException if it is already locked
+     * @throws DataDirectoryUnusableException if it is not a directory, is not accessible, or
+     *     contains files but is not a FlareDB data directory
      */
-    public static DataDirectory hold(Path folder) {
-        Path path = directory(folder);
-        if (!HELD_HERE.add(path)) {
-            throw inUseHere(path, null);
+    public static DataDirectory lock(Path directory) {
+        Path path = createAndResolve(directory);
+        if (!LOCKED.add(path)) {
+            throw inUseByThisProcess(path, null);
         }
-        FileChannel claim = null;
+        FileChannel marker = null;
         try {
-            if (!DataDirectoryChecks.isOne(path)) {
-                refuseForeignFiles(path);
+            if (!isDataDirectory(path)) {
+                rejectForeignFiles(path);
             }
-            claim =
+            marker =
                     FileChannel.open(
-                            path.resolve(CLAIM),
+                            path.resolve(MARKER),
                             StandardOpenOption.CREATE,
                             StandardOpenOption.READ,
                             StandardOpenOption.WRITE);
-            FileLock lock = claim.tryLock();
-            if (lock == null) {
+            if (marker.tryLock() == null) {
                 throw new DataDirectoryInUseException(
-                        "data folder " + path + " is in use by another process", null);
+                        "data directory " + path + " is in use by another process", null);
             }
-            if (claim.size() < CLAIM_TEXT.length) {
-                claim.write(ByteBuffer.wrap(CLAIM_TEXT), 0);
-                claim.force(true);
+            if (marker.size() < MARKER_TEXT.length) {
+                marker.write(ByteBuffer.wrap(MARKER_TEXT), 0);
+                marker.force(true);
             }
-            return new DataDirectory(path, claim);
+            return new DataDirectory(path, marker);
         } catch (IOException e) {
-            release(path, claim);
+            unlock(path, marker);
             throw unusable(path, e);
-        } catch (OverlappingFileLockException e) { // by classes of another loader
-            // Closing the file lets go of their lock as far as other processes see. RocksDB's own
-            // still keeps those out, and the JVM remembers theirs.
-            release(path, claim);
-            throw inUseHere(path, e);
+        } catch (OverlappingFileLockException e) {
+            // Another class loader holds the lock. Closing the channel releases it at the OS level,
+            // but RocksDB's lock still excludes other processes and the JVM still tracks this one.
+            unlock(path, marker);
+            throw inUseByThisProcess(path, e);
         } catch (RuntimeException e) {
-            release(path, claim);
+            unlock(path, marker);
             throw e;
         }
     }
 
+    /** Returns whether a storage engine has ever locked the directory. */
+    public static boolean isDataDirectory(Path directory) {
+        return Files.exists(directory.resolve(MARKER));
+    }
+
+    /**
+     * Rejects a directory that contains unrelated files, because the path is probably a mistake.
+     *
+     * @throws DataDirectoryUnusableException if it contains such a file or cannot be read
+     */
+    public static void rejectForeignFiles(Path directory) {
+        for (Path file : list(directory, "*")) {
+            String name = file.getFileName().toString();
+            if (!EXPECTED_FILES.contains(name)) {
+                throw new DataDirectoryUnusableException(
+                        ("data directory %s is not empty and does not belong to FlareDB: it"
+                                        + " contains %s; use an empty or new directory")
+                                .formatted(directory, name),
+                        null);
+            }
+        }
+    }
+
+    /** Returns the absolute path, with symbolic links resolved. */
     public Path path() {
         return path;
     }
 
     /**
-     * Makes sure that no other folder has come to this one's path, by a disk that was mounted there
-     * or by a rename: RocksDB, which knows files by their paths, would delete the tables in it.
-     *
-     * @throws DataCorruptionException if one has
+     * Writes the token that {@link #wasReplaced} compares. Call this only after RocksDB's own lock
+     * has confirmed that no other engine has the directory open.
      */
-    public void checkIsHere() {
-        String expected = opened;
-        if (expected == null || !Files.isDirectory(path)) {
-            return;
-        }
-        String found;
+    public void markOpened() {
+        String next = UUID.randomUUID().toString();
         try {
-            found = Files.readString(path.resolve(OPENED));
-        } catch (NoSuchFileException e) {
-            found = "";
+            Files.writeString(path.resolve(TOKEN_FILE), next);
+            token = next;
         } catch (IOException e) {
-            return; // it cannot be told
-        }
-        if (!found.equals(expected)) {
-            throw new DataCorruptionException(
-                    "data folder "
-                            + path
-                            + " is another one than when it was opened: a disk was mounted there"
-                            + " since, or it was renamed",
-                    null);
+            // The disk is probably full. The store still opens, without replacement detection.
         }
     }
 
     /**
-     * Whether RocksDB has been here.
-     *
-     * @throws DataCorruptionException if it has, and its root file is gone: RocksDB would take the
-     *     folder for empty and delete what it finds
+     * Returns whether a mount or a rename has put a different directory at this path. RocksDB
+     * addresses files by path, so it would delete that directory's SST files as obsolete.
      */
-    public boolean hasDatabase() {
-        if (Files.exists(path.resolve(ROOT_FILE))) {
+    public boolean wasReplaced() {
+        String expected = token;
+        if (expected == null || !Files.isDirectory(path)) {
+            return false;
+        }
+        try {
+            return !Files.readString(path.resolve(TOKEN_FILE)).equals(expected);
+        } catch (NoSuchFileException e) {
             return true;
+        } catch (IOException e) {
+            return false; // an I/O error is no evidence of a replacement
         }
-        for (Path file : files("*.{sst,log}")) {
-            throw new DataCorruptionException(
-                    "data folder " + path + " holds " + file.getFileName() + " but no " + ROOT_FILE,
-                    null);
-        }
-        return false;
     }
 
     /**
-     * Looks for damage that RocksDB would take for the end of what was written.
+     * Verifies that this is still the directory that was opened.
      *
-     * @throws DataCorruptionException if there is any
+     * @throws DataCorruptionException if it {@linkplain #wasReplaced was replaced}
      */
-    public void checkLogs() {
-        for (Path log : files("{MANIFEST-*,*.log}")) {
-            try {
-                WalVerifier.check(log);
-            } catch (IOException e) {
-                throw unusable(path, e);
-            }
+    public void checkNotReplaced() {
+        if (wasReplaced()) {
+            throw new DataCorruptionException(
+                    "data directory %s was replaced while it was open, by a mount or a rename"
+                            .formatted(path),
+                    null);
         }
     }
 
-    /** An empty folder in this one, on the same disk; what was in it is deleted. */
+    /** Returns an empty staging directory on the same disk, deleting any previous contents. */
     public Path staging(String name) {
         Path staging = path.resolve(STAGING).resolve(name);
         try {
             if (Files.exists(staging)) {
-                for (Path file : files(staging, "*")) {
+                for (Path file : list(staging, "*")) {
                     Files.delete(file);
                 }
             }
@@ -204,130 +205,132 @@ public final class DataDirectory implements AutoCloseable {
         }
     }
 
-    /** Deletes all staging folders, which a crash may have left. */
+    /** Deletes the staging directories that a crash may have left. */
     public void deleteStaging() {
-        Path staging = path.resolve(STAGING);
-        if (!Files.exists(staging)) {
+        deleteSubdirectory(STAGING);
+    }
+
+    /** Deletes a subdirectory recursively, if it exists. */
+    public void deleteSubdirectory(String name) {
+        Path root = path.resolve(name);
+        if (!Files.exists(root)) {
             return;
         }
-        try (Stream<Path> left = Files.walk(staging)) {
-            for (Path file : left.sorted(Comparator.reverseOrder()).toList()) {
-                Files.delete(file); // a folder after what is in it
+        try (Stream<Path> tree = Files.walk(root)) {
+            for (Path file : tree.sorted(Comparator.reverseOrder()).toList()) { // children first
+                Files.delete(file);
             }
         } catch (IOException e) {
-            throw unusable(staging, e);
+            throw unusable(root, e);
         }
     }
 
-    /** Bytes this process can still write to the folder's disk. */
+    /** Makes the creation and deletion of this directory's entries durable. */
+    public void sync() {
+        try (UninterruptibleFile entries = UninterruptibleFile.openReadOnly(path)) {
+            entries.sync();
+        } catch (IOException e) {
+            throw unusable(path, e);
+        }
+    }
+
+    /** Returns the number of bytes that this process can still write to the disk. */
     public long freeBytes() {
         return path.toFile().getUsableSpace();
     }
 
-    /** Size of the folder's disk. */
+    /** Returns the capacity of the disk in bytes. */
     public long diskBytes() {
         return path.toFile().getTotalSpace();
     }
 
-    /** Bytes in write-ahead logs. */
-    public long logBytes() {
-        long bytes = 0;
-        for (Path log : files("*.log")) {
-            bytes += log.toFile().length();
-        }
-        return bytes;
-    }
-
-    /** Closing again does nothing: by then the folder may be someone else's. */
+    /**
+     * Releases the lock. A second call does nothing, because another engine may hold it by then.
+     */
     @Override
     public void close() {
-        if (claim.isOpen()) {
-            release(path, claim);
-        }
-    }
-
-    private List<Path> files(String glob) {
-        return files(path, glob);
-    }
-
-    private static List<Path> files(Path path, String glob) {
-        List<Path> files = new ArrayList<>();
-        try (DirectoryStream<Path> found = Files.newDirectoryStream(path, glob)) {
-            found.forEach(files::add);
-        } catch (IOException e) {
-            throw unusable(path, e);
-        }
-        return files;
-    }
-
-    private static Path directory(Path folder) {
-        refuseNameThatRocksGarbles(folder.toAbsolutePath()); // before it is made
-        try {
-            Path path = Files.createDirectories(folder).toRealPath();
-            if (!Files.isDirectory(path)) {
-                throw new NotDirectoryException(path.toString());
-            }
-            refuseNameThatRocksGarbles(path);
-            return path;
-        } catch (FileAlreadyExistsException | NotDirectoryException e) {
-            throw new DataDirectoryUnusableException(
-                    "data folder " + folder + " is not a directory", e);
-        } catch (IOException e) {
-            throw unusable(folder, e);
+        if (marker.isOpen()) {
+            unlock(path, marker);
         }
     }
 
     /**
-     * RocksDB is handed names in Java's own form of UTF-8, which has other bytes for characters
-     * beyond U+FFFF: it would work in another folder than we do, and not find it the next time.
+     * Returns the entries of a directory whose names match a glob pattern.
+     *
+     * @throws DataDirectoryUnusableException if the directory cannot be read
      */
-    private static void refuseNameThatRocksGarbles(Path path) {
-        if (path.toString().chars().anyMatch(each -> Character.isSurrogate((char) each))) {
-            throw new DataDirectoryUnusableException(
-                    "data folder "
-                            + path
-                            + " cannot be used: RocksDB finds no folder with an emoji, or another"
-                            + " character beyond U+FFFF, in its path",
-                    null);
-        }
-    }
-
-    private static void refuseForeignFiles(Path path) {
-        if (Files.exists(path.resolve(ROOT_FILE))) {
-            StoredFamilies.list(path); // names one that is foreign, which says more than a file
-        }
-        DataDirectoryChecks.refuseForeignFiles(path);
-    }
-
-    private static DataDirectoryInUseException inUseHere(Path path, @Nullable Throwable cause) {
-        return new DataDirectoryInUseException(
-                "data folder " + path + " is in use by this process", cause);
-    }
-
-    private static void release(Path path, @Nullable FileChannel claim) {
-        try {
-            if (claim != null) {
-                claim.close();
-            }
+    public static List<Path> list(Path directory, String glob) {
+        List<Path> files = new ArrayList<>();
+        try (DirectoryStream<Path> found = Files.newDirectoryStream(directory, glob)) {
+            found.forEach(files::add);
         } catch (IOException e) {
-            throw unusable(path, e);
-        } finally {
-            HELD_HERE.remove(path);
+            throw unusable(directory, e);
         }
+        return files;
     }
 
+    /** Converts an I/O error into an exception whose message names the directory and the cause. */
     public static DataDirectoryUnusableException unusable(Path path, IOException e) {
         return new DataDirectoryUnusableException(
-                "data folder " + path + " cannot be used: " + reason(e), e);
+                "data directory " + path + " cannot be used: " + reason(e), e);
     }
 
     private static String reason(IOException e) {
         return switch (e) {
             case AccessDeniedException denied -> denied.getFile() + ": permission denied";
-            case NoSuchFileException absent -> absent.getFile() + ": no such file or folder";
+            case NoSuchFileException absent -> absent.getFile() + ": no such file or directory";
             case FileSystemException failed when failed.getReason() != null ->
                     failed.getFile() + ": " + failed.getReason();
             default -> e.toString();
         };
+    }
+
+    private static Path createAndResolve(Path directory) {
+        rejectSupplementaryCharacters(directory.toAbsolutePath());
+        try {
+            Path path = Files.createDirectories(directory).toRealPath();
+            if (!Files.isDirectory(path)) {
+                throw new NotDirectoryException(path.toString());
+            }
+            rejectSupplementaryCharacters(path); // a symbolic link may have added some
+            return path;
+        } catch (FileAlreadyExistsException | NotDirectoryException e) {
+            throw new DataDirectoryUnusableException(
+                    "data directory " + directory + " is not a directory", e);
+        } catch (IOException e) {
+            throw unusable(directory, e);
+        }
+    }
+
+    /**
+     * JNI passes paths to RocksDB in modified UTF-8, which encodes characters above U+FFFF
+     * differently. RocksDB would use a different directory than this class does.
+     */
+    private static void rejectSupplementaryCharacters(Path path) {
+        if (path.toString().chars().anyMatch(each -> Character.isSurrogate((char) each))) {
+            throw new DataDirectoryUnusableException(
+                    ("data directory %s cannot be used: RocksDB does not support characters beyond"
+                                    + " U+FFFF, such as emoji, in a path; choose another path")
+                            .formatted(path),
+                    null);
+        }
+    }
+
+    private static DataDirectoryInUseException inUseByThisProcess(
+            Path path, @Nullable Throwable cause) {
+        return new DataDirectoryInUseException(
+                "data directory " + path + " is in use by this process", cause);
+    }
+
+    private static void unlock(Path path, @Nullable FileChannel marker) {
+        try {
+            if (marker != null) {
+                marker.close();
+            }
+        } catch (IOException e) {
+            throw unusable(path, e);
+        } finally {
+            LOCKED.remove(path);
+        }
     }
 }

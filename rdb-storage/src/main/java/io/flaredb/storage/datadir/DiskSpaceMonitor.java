@@ -7,90 +7,100 @@ import java.nio.file.Files;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
-/** Whether a data folder's disk has space for more. Looks at most so often. Thread-safe. */
+/**
+ * Compares the free space of a data directory's disk with the reserve that flushes and the Raft log
+ * need. It samples the disk at most every 20 ms, so it is cheap enough for every write.
+ * Thread-safe.
+ */
 public final class DiskSpaceMonitor {
-    private static final long LOOK_AGAIN_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
+    private static final long SAMPLE_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
 
-    /** Of a small disk, no more than this fraction is set aside. */
-    private static final int SPARE_FRACTION = 4;
+    /** The reserve is at most the disk capacity divided by this number. */
+    private static final int RESERVE_DIVISOR = 4;
 
-    /** What regions write, all together, until logs that have grown too long are cut. */
-    private static final long UNTIL_CUT_BYTES = 1L << 30;
+    /** How much all regions together may write before oversized Raft logs are compacted. */
+    private static final long LOG_HEADROOM_BYTES = 1L << 30;
 
-    private static final int UNTIL_CUT_FRACTION = 8; // of a small disk
+    /** The headroom is at most the disk capacity divided by this number. */
+    private static final int LOG_HEADROOM_DIVISOR = 8;
 
-    private final DataDirectory folder;
-    private final long neededBytes;
-    private volatile Look last;
+    private final DataDirectory directory;
+    private final long reserveBytes;
+    private volatile Sample last;
 
-    private record Look(long atNanos, long freeBytes) {}
+    private record Sample(long atNanos, long freeBytes) {}
 
-    public DiskSpaceMonitor(DataDirectory folder, StorageOptions options) {
-        this.folder = folder;
-        // Every column family may have a full write buffer to flush, and a log as long beside it;
-        // so may the regions' logs, which are cut only below what is flushed.
-        long forBuffers = 2L * (ColumnFamily.values().length + 1) * options.writeBufferBytes();
-        this.neededBytes = Math.min(forBuffers, folder.diskBytes() / SPARE_FRACTION);
-        this.last = new Look(System.nanoTime(), folder.freeBytes());
+    public DiskSpaceMonitor(DataDirectory directory, StorageOptions options) {
+        this.directory = directory;
+        // Each column family may have to flush a full memtable while a WAL of the same size exists.
+        // The Raft log counts as one more, because it is compacted only up to the flushed index.
+        long forFlushes = 2L * (ColumnFamily.values().length + 1) * options.writeBufferBytes();
+        this.reserveBytes = Math.min(forFlushes, directory.diskBytes() / RESERVE_DIVISOR);
+        this.last = new Sample(System.nanoTime(), directory.freeBytes());
     }
 
     /**
-     * @throws NotWritableException if there is too little
+     * Verifies that the reserve is intact.
+     *
+     * @throws NotWritableException if it is not
      */
     public void check() {
         String problem = problem();
         if (problem != null) {
             throw new NotWritableException(
-                    "data folder " + folder.path() + " is not writable: " + problem, null);
+                    "data directory " + directory.path() + " is not writable: " + problem, null);
         }
     }
 
     /**
-     * @throws NotWritableException if there would be too little after so many bytes more
+     * Verifies that the reserve would still be intact after writing {@code bytes}.
+     *
+     * @throws NotWritableException if it would not
      */
     public void checkRoomFor(long bytes) {
         check();
-        if (!isEnoughWith(bytes)) {
+        if (!keepsReserveAfter(bytes)) {
             throw new NotWritableException(
-                    "data folder %s has no room for %d KiB more (%d KiB free, %d KiB needed to go on)"
+                    "data directory %s has no room for %d KiB more (%d KiB free, %d KiB required)"
                             .formatted(
-                                    folder.path(),
+                                    directory.path(),
                                     bytes / 1024,
                                     last.freeBytes() / 1024,
-                                    neededBytes / 1024),
+                                    reserveBytes / 1024),
                     null);
         }
     }
 
-    /** Whether logs may be let grow: there will be enough when they are cut. */
+    /** Returns whether there is enough free space to postpone Raft log compaction. */
     public boolean isAmple() {
         return problem() == null
-                && isEnoughWith(Math.min(UNTIL_CUT_BYTES, folder.diskBytes() / UNTIL_CUT_FRACTION));
+                && keepsReserveAfter(
+                        Math.min(LOG_HEADROOM_BYTES, directory.diskBytes() / LOG_HEADROOM_DIVISOR));
     }
 
-    private boolean isEnoughWith(long moreBytes) {
-        return last.freeBytes() - moreBytes >= neededBytes;
+    private boolean keepsReserveAfter(long bytes) {
+        return last.freeBytes() - bytes >= reserveBytes;
     }
 
-    /** Whether there is too little, but enough for what is in memory to be flushed. */
+    /** Returns whether the reserve is in use, but enough of it is left to flush the memtables. */
     public boolean isOnReserve() {
-        return problem() != null && last.freeBytes() >= neededBytes / 2;
+        return problem() != null && last.freeBytes() >= reserveBytes / 2;
     }
 
-    /** Why writes are refused; null: they are not. */
+    /** Returns the reason why writes must be rejected, or null if the reserve is intact. */
     public @Nullable String problem() {
-        Look look = last;
+        Sample sample = last;
         long now = System.nanoTime();
-        if (now - look.atNanos() >= LOOK_AGAIN_NANOS) {
-            look = new Look(now, folder.freeBytes());
-            last = look;
+        if (now - sample.atNanos() >= SAMPLE_INTERVAL_NANOS) {
+            sample = new Sample(now, directory.freeBytes());
+            last = sample;
         }
-        if (look.freeBytes() >= neededBytes) {
+        if (sample.freeBytes() >= reserveBytes) {
             return null;
         }
-        return Files.isDirectory(folder.path())
-                ? "disk full (%d KiB free, %d KiB needed to go on)"
-                        .formatted(look.freeBytes() / 1024, neededBytes / 1024)
-                : "it has been deleted"; // which leaves no free bytes either
+        return Files.isDirectory(directory.path())
+                ? "disk full (%d KiB free, %d KiB required)"
+                        .formatted(sample.freeBytes() / 1024, reserveBytes / 1024)
+                : "it has been deleted"; // a missing directory also reports no free space
     }
 }

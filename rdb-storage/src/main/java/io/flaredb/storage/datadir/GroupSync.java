@@ -1,97 +1,105 @@
 package io.flaredb.storage.datadir;
 
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
-import org.rocksdb.RocksDBException;
 
 /**
- * Makes durable what was written, once for all who come while the disk is at it. Thread-safe.
+ * Implements group commit: all writers that arrive during an fsync share the next one. One of the
+ * waiting writers runs it, so there is no dedicated thread.
  *
- * <p>After a failure nothing is durable for sure any more, so that all who come later fail as well.
+ * <p>After a failed fsync the kernel may have discarded the dirty pages, so every later call fails
+ * too. Thread-safe.
+ *
+ * @param <E> the exception that a failed fsync throws
  */
-public final class GroupSync {
-    private final Sync sync;
+public final class GroupSync<E extends Exception> {
+    private final Sync<E> sync;
+    private final Function<Throwable, E> wrapper;
 
     // Guarded by this.
-    private long begun; // syncs, of which the last one may be under way
-    private long ended;
-    private long begunNanos; // of System.nanoTime, of the last one
-    private @Nullable RocksDBException failure;
+    private long started; // number of fsyncs; the last one may still be running
+    private long finished;
+    private long startNanos; // System.nanoTime() at the start of the last fsync
+    private @Nullable Throwable failure;
 
-    /** Makes durable what was written before it was called. */
-    public interface Sync {
-        void run() throws RocksDBException;
-    }
-
-    public GroupSync(Sync sync) {
-        this.sync = sync;
-    }
-
-    /** The number of the first sync that is sure to make durable what has been written by now. */
-    public synchronized long next() {
-        return begun + 1; // the one under way may have begun too early
+    /** Makes durable everything that was written before the call. */
+    public interface Sync<E extends Exception> {
+        void run() throws E;
     }
 
     /**
-     * Returns once a sync has succeeded that is sure to have made something durable.
+     * Creates a group commit around {@code sync}.
      *
-     * @param covering {@link #next} once it was written
+     * @param wrapper converts the failure of an fsync into the exception for the other writers
      */
-    public void join(long covering) throws RocksDBException {
-        if (begins(covering)) {
+    public GroupSync(Sync<E> sync, Function<Throwable, E> wrapper) {
+        this.sync = sync;
+        this.wrapper = wrapper;
+    }
+
+    /** Returns the number of the first fsync that is guaranteed to cover all previous writes. */
+    public synchronized long ticket() {
+        return started + 1; // a running fsync may have started before the write
+    }
+
+    /**
+     * Returns when the fsync with the given number has succeeded. Not interruptible.
+     *
+     * @param ticket the value of {@link #ticket} after the caller's write
+     */
+    public void await(long ticket) throws E {
+        if (awaitOrLead(ticket)) {
             run();
         }
     }
 
-    /** Returns once a sync has succeeded that began after this was called. */
-    public void join() throws RocksDBException {
-        join(next());
+    /** Returns when an fsync that started after this call has succeeded. Not interruptible. */
+    public void await() throws E {
+        await(ticket());
     }
 
-    /** For how long a sync has been under way; 0: none is. */
-    public synchronized long underWayNanos() {
-        return begun == ended ? 0 : System.nanoTime() - begunNanos;
+    /** Returns how long the current fsync has been running, or 0 if there is none. */
+    public synchronized long runningNanos() {
+        return started == finished ? 0 : System.nanoTime() - startNanos;
     }
 
-    /** Waits until what the caller wrote is durable, or it is its turn to make it so: true. */
-    private synchronized boolean begins(long covering) throws RocksDBException {
+    /** Returns false once the ticket is durable, or true if the caller must run the next fsync. */
+    private synchronized boolean awaitOrLead(long ticket) throws E {
         boolean interrupted = false;
-        while (ended < covering && begun != ended) {
+        while (finished < ticket && started != finished) {
             try {
                 wait();
             } catch (InterruptedException e) {
-                interrupted = true; // what is written cannot be taken back
+                interrupted = true; // the write cannot be undone, so its outcome is still needed
             }
         }
         if (interrupted) {
             Thread.currentThread().interrupt();
         }
         if (failure != null) {
-            throw failure;
+            throw wrapper.apply(failure);
         }
-        if (ended >= covering) {
+        if (finished >= ticket) {
             return false;
         }
-        begun++;
-        begunNanos = System.nanoTime();
+        started++;
+        startNanos = System.nanoTime();
         return true;
     }
 
-    private void run() throws RocksDBException {
+    private void run() throws E {
         try {
             sync.run();
-        } catch (RocksDBException e) {
-            end(e);
-            throw e;
-        } catch (RuntimeException | Error e) {
-            end(new RocksDBException("the sync was cut short: " + e));
+        } catch (Exception | Error e) {
+            finish(e);
             throw e;
         }
-        end(null);
+        finish(null);
     }
 
-    private synchronized void end(@Nullable RocksDBException with) {
-        ended = begun;
-        failure = with;
+    private synchronized void finish(@Nullable Throwable result) {
+        finished = started;
+        failure = result;
         notifyAll();
     }
 }

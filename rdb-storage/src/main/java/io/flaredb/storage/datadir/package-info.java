@@ -1,7 +1,8 @@
 /**
- * The data directory: locking, integrity checks at startup, free disk space and shared fsyncs.
+ * The data directory and the disk it is on: locking, free space and group commit.
  *
- * <p>These classes are called from any thread and start none.
+ * <p>This package does not depend on RocksDB or on the Raft log. It starts no threads, and its
+ * classes may be used from any thread.
  */
 @NullMarked
 package io.flaredb.storage.datadir;

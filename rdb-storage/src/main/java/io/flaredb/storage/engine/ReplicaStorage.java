@@ -3,6 +3,7 @@ package io.flaredb.storage.engine;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.session.SessionKeys;
 import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.ReadFailedException;
@@ -21,7 +22,7 @@ import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
 import io.flaredb.storage.raftlog.HardState;
 import io.flaredb.storage.raftlog.RaftLog;
-import io.flaredb.storage.raftlog.SegmentedLog;
+import io.flaredb.storage.raftlog.RaftLogStore;
 import io.flaredb.storage.rocks.RocksStore;
 import io.flaredb.storage.snapshot.RegionChecksum;
 import io.flaredb.storage.snapshot.SnapshotFiles;
@@ -57,15 +58,12 @@ public final class ReplicaStorage {
     private static final byte[] INSTALLING = {};
     private static final byte[] DESTROYING = {1};
 
-    /** The one that is written to, and one with what is needed of before. */
-    private static final int USUAL_LOG_FILES = 2;
-
     /** On level 0 so many tables of each region that comes do not stop writes. */
     private static final int FEW_TABLES = 4;
 
     private final StorageEngine engine;
     private final RocksHandle live;
-    private final SegmentedLog log;
+    private final @Nullable RaftLogStore log;
     private final WriteFailureGuard gate;
     private final DiskSpaceMonitor space;
     private final Map<RegionId, RaftLog> logs = new ConcurrentHashMap<>();
@@ -74,7 +72,7 @@ public final class ReplicaStorage {
     ReplicaStorage(
             StorageEngine engine,
             RocksHandle live,
-            SegmentedLog log,
+            @Nullable RaftLogStore log,
             WriteFailureGuard gate,
             DiskSpaceMonitor space) {
         this.engine = engine;
@@ -86,8 +84,7 @@ public final class ReplicaStorage {
 
     /** The log of a region, empty if it never had one. */
     public RaftLog log(RegionId region) {
-        return logs.computeIfAbsent(
-                region, id -> new RaftLog(live, this::writeSynced, log, this::changeLog, id));
+        return logs.computeIfAbsent(region, id -> new RaftLog(id, logStore(), new LogHost()));
     }
 
     /**
@@ -139,7 +136,7 @@ public final class ReplicaStorage {
 
     /** Whether the logs fill so many files that cutting them may free some. */
     public boolean hasLogsToCut() {
-        return log.fileCount() > USUAL_LOG_FILES;
+        return logStore().hasReclaimableSpace();
     }
 
     /** Why {@link #refuseIfFull} refuses; null: it does not. */
@@ -153,7 +150,7 @@ public final class ReplicaStorage {
      * Never blocks.
      */
     public long busyWithLogsNanos() {
-        return log.busyNanos();
+        return logStore().busyNanos();
     }
 
     /**
@@ -436,13 +433,37 @@ public final class ReplicaStorage {
         return engine.staging(name);
     }
 
-    private void changeLog(RaftLog.Change change) {
-        gate.refuseIfShut();
-        try {
-            change.make();
-        } catch (RocksDBException e) {
-            gate.needsReopening(); // of the engine: the log does not mend itself
-            throw gate.failed(e);
+    private RaftLogStore logStore() {
+        if (log == null) {
+            throw new IllegalStateException("a placement driver has no Raft log");
+        }
+        return log;
+    }
+
+    /** Connects a Raft log to the write failure guard and to the data instance. */
+    private final class LogHost implements RaftLog.Host {
+        @Override
+        public void write(RaftLog.Write write) {
+            gate.refuseIfShut();
+            try {
+                write.run();
+            } catch (DiskWriteException e) {
+                gate.needsReopening(); // a failed log recovers only when the engine is reopened
+                throw gate.failed(e);
+            }
+        }
+
+        @Override
+        public byte @Nullable [] snapshot(RegionId region) {
+            byte[] key = new StateKey(region, Kind.SNAPSHOT).encode();
+            return live.<byte @Nullable []>use(store -> store.get(ColumnFamily.RAFT_STATE, key));
+        }
+
+        @Override
+        public void saveSnapshot(RegionId region, byte[] snapshot) {
+            byte[] key = new StateKey(region, Kind.SNAPSHOT).encode();
+            writeSynced((store, batch) ->
+                    batch.put(store.handle(ColumnFamily.RAFT_STATE), key, snapshot));
         }
     }
 
@@ -451,7 +472,7 @@ public final class ReplicaStorage {
      * a data folder ever comes back with a lesser one, it has lost what it had promised.
      */
     public long durableLogPosition() {
-        return log.durablePosition();
+        return logStore().durablePosition();
     }
 
     /**

@@ -55,7 +55,7 @@ public final class RocksHandle implements AutoCloseable {
             return new RowCache(bytes);
         } catch (OutOfMemoryError e) { // of the machine: the heap may be as good as empty
             throw new NoMemoryException(
-                    "data folder "
+                    "data directory "
                             + folder
                             + ": there is no memory for a record cache of "
                             + bytes / MIB
@@ -100,11 +100,11 @@ public final class RocksHandle implements AutoCloseable {
         try {
             if (closed) {
                 throw new IllegalStateException(
-                        "the storage engine of data folder " + folder.path() + " is closed");
+                        "the storage engine of data directory " + folder.path() + " is closed");
             }
             if (database == null) {
                 throw new ReadFailedException(
-                        "data folder " + folder.path() + " could not be reopened", null);
+                        "data directory " + folder.path() + " could not be reopened", null);
             }
             return use.apply(database);
         } finally {
@@ -134,7 +134,7 @@ public final class RocksHandle implements AutoCloseable {
     }
 
     private void openAgain() {
-        folder.checkIsHere();
+        folder.checkNotReplaced();
         if (database != null) {
             database.close();
             database = null;
@@ -160,7 +160,7 @@ public final class RocksHandle implements AutoCloseable {
 
     private void closeIfHere(RocksStore open) {
         try {
-            folder.checkIsHere();
+            folder.checkNotReplaced();
         } catch (DataCorruptionException e) {
             LOG.error("not closed until this process ends: {}", e.getMessage());
             open.abandon();

@@ -10,11 +10,11 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DataDirectoryInUseException;
 import io.flaredb.storage.DataDirectoryUnusableException;
+import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.StorageStats;
@@ -31,8 +31,9 @@ import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.flaredb.storage.mutation.WriteSet;
-import io.flaredb.storage.raftlog.SegmentedLog;
+import io.flaredb.storage.raftlog.RaftLogStore;
 import io.flaredb.storage.rocks.NativeLibrary;
+import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -63,7 +64,7 @@ import org.rocksdb.WriteBatch;
 public final class StorageEngine implements AutoCloseable {
     private final DataDirectory folder;
     private final RocksHandle live;
-    private final SegmentedLog log;
+    private final @Nullable RaftLogStore log; // null for a placement driver
     private final KvReader records;
     private final SessionStore requests;
     private final MetadataCache state = new MetadataCache();
@@ -73,7 +74,10 @@ public final class StorageEngine implements AutoCloseable {
     private @Nullable StorageBatch openBatch; // guarded by writer
 
     private StorageEngine(
-            DataDirectory folder, StorageOptions options, RocksHandle live, SegmentedLog log) {
+            DataDirectory folder,
+            StorageOptions options,
+            RocksHandle live,
+            @Nullable RaftLogStore log) {
         this.folder = folder;
         this.live = live;
         this.log = log;
@@ -93,15 +97,23 @@ public final class StorageEngine implements AutoCloseable {
      * @throws DataCorruptionException if it is damaged
      */
     public static StorageEngine open(Path dataDir, StorageOptions options) {
+        return openFor(dataDir, options, null);
+    }
+
+    private static StorageEngine openFor(
+            Path dataDir, StorageOptions options, @Nullable ProcessRole expected) {
         NativeLibrary.require(dataDir);
-        DataDirectory folder = DataDirectory.hold(dataDir);
+        if (!DataDirectory.isDataDirectory(dataDir) && RocksDirectory.hasCurrentFile(dataDir)) {
+            RocksStore.storedFamilies(dataDir); // an unknown column family is the clearer error
+        }
+        DataDirectory folder = DataDirectory.lock(dataDir);
         RocksHandle live = null;
-        SegmentedLog log = null;
+        RaftLogStore log = null;
         try {
             folder.deleteStaging(); // first: opening may need the space
             live = RocksHandle.open(folder, options);
             folder.markOpened();
-            log = SegmentedLog.open(folder.path(), SegmentedLog.SEGMENT_BYTES);
+            log = RaftLogOpener.open(folder, options, live, expected);
             StorageEngine engine = new StorageEngine(folder, options, live, log);
             engine.loadState();
             return engine;
@@ -124,19 +136,7 @@ public final class StorageEngine implements AutoCloseable {
      *     role
      */
     public static StorageEngine open(Path dataDir, StorageOptions options, ProcessRole expected) {
-        StorageEngine engine = open(dataDir, options);
-        StoreIdentity found = engine.state.identity();
-        if (found != null && found.role() != expected) {
-            engine.close();
-            throw new DataDirectoryUnusableException(
-                    "data folder %s belongs to %s, not to %s"
-                            .formatted(
-                                    engine.folder.path(),
-                                    found.role().description(),
-                                    expected.description()),
-                    null);
-        }
-        return engine;
+        return openFor(dataDir, options, expected);
     }
 
     /** Who the folder belongs to; empty: nobody has said so yet. */
@@ -154,7 +154,7 @@ public final class StorageEngine implements AutoCloseable {
             StoreIdentity known = state.identity();
             if (known != null && !known.mayBecome(next)) {
                 throw new IllegalArgumentException(
-                        "data folder " + folder.path() + " is " + known + ", not " + next);
+                        "data directory " + folder.path() + " is " + known + ", not " + next);
             }
             putState(StateKey.IDENTITY, StateValue.ofIdentity(next));
             state.identity(next);
@@ -208,9 +208,12 @@ public final class StorageEngine implements AutoCloseable {
      */
     public void checkFolder() {
         try {
-            folder.checkIsHere();
+            folder.checkNotReplaced();
         } catch (DataCorruptionException e) {
-            gate.failed(RocksErrors.besideRocks(e, false)); // else the log goes on there
+            gate.failed(DiskWriteException.of(e)); // stops appends to the replaced directory
+            if (log != null) {
+                log.abandon();
+            }
             live.use(database -> {
                 database.abandon();
                 return null;
@@ -340,7 +343,9 @@ public final class StorageEngine implements AutoCloseable {
         writer.lock();
         try {
             live.close();
-            log.close();
+            if (log != null) {
+                log.close();
+            }
             folder.close();
         } finally {
             writer.unlock();
@@ -383,7 +388,7 @@ public final class StorageEngine implements AutoCloseable {
     }
 
     /** Puts records into a batch that is about to be written. */
-    public interface Filling {
+    interface Filling {
         void fill(RocksStore database, WriteBatch batch) throws RocksDBException;
     }
 

@@ -1,11 +1,13 @@
 package io.flaredb.storage.engine;
 
 import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.storage.rocks.RocksDirectory;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.RocksDBException;
 import org.slf4j.Logger;
@@ -69,14 +71,18 @@ final class WriteFailureGuard {
     /**
      * Says what a failed write came to, and suspends further ones unless it surely had no effect.
      */
-    synchronized StorageException failed(RocksDBException e) {
-        StorageException failure = RocksErrors.onWrite(folder.path(), e);
-        if (failure instanceof NotWritableException) {
-            return failure;
-        }
-        diskFull = RocksErrors.isDiskFull(e);
-        damaged = failure instanceof DataCorruptionException;
-        reason = RocksErrors.reason(e);
+    StorageException failed(RocksDBException e) {
+        return RocksErrors.isStall(e)
+                ? RocksErrors.onWrite(folder.path(), e)
+                : failed(RocksErrors.asDiskWrite(e));
+    }
+
+    /** Suspends writes and returns the exception to throw for the failed one. */
+    synchronized StorageException failed(DiskWriteException e) {
+        StorageException failure = e.toStorageException(folder.path());
+        diskFull = e.kind() == DiskWriteException.Kind.DISK_FULL;
+        damaged = e.kind() == DiskWriteException.Kind.CORRUPTION;
+        reason = e.reason();
         LOG.error("writes are suspended: {}", failure.getMessage());
         return failure;
     }
@@ -107,7 +113,7 @@ final class WriteFailureGuard {
             throw refusal();
         }
         reason = null;
-        LOG.info("writes to data folder {} are possible again", folder.path());
+        LOG.info("writes to data directory {} are possible again", folder.path());
     }
 
     /**
@@ -116,7 +122,7 @@ final class WriteFailureGuard {
      * spare a whole write buffer for the new log.
      */
     private long neededBytes() {
-        return folder.logBytes()
+        return RocksDirectory.walBytes(folder.path())
                 + Math.min(options.writeBufferBytes(), folder.diskBytes() / SPARE_FRACTION);
     }
 
@@ -130,10 +136,10 @@ final class WriteFailureGuard {
     private synchronized NotWritableException refusal() {
         String space =
                 diskFull
-                        ? " (%d KiB free, %d KiB needed to go on)"
+                        ? " (%d KiB free, %d KiB required)"
                                 .formatted(folder.freeBytes() / 1024, neededBytes() / 1024)
                         : "";
         return new NotWritableException(
-                "data folder " + folder.path() + " is not writable: " + reason + space, null);
+                "data directory " + folder.path() + " is not writable: " + reason + space, null);
     }
 }

@@ -33,7 +33,7 @@ public record RegionMetadata(
                 byte[] value = iterator.value();
                 ApplyState known = progress.getOrDefault(key.region(), ApplyState.NONE);
                 switch (key.kind()) {
-                    case FORMAT, IDENTITY, HARD_STATE, SNAPSHOT, INSTALLING -> {}
+                    case FORMAT, IDENTITY, RAFT_LOG_ENGINE, SNAPSHOT, INSTALLING -> {}
                     case DESCRIPTOR -> descriptors.put(key.region(), value);
                     case APPLIED_INDEX ->
                             progress.put(

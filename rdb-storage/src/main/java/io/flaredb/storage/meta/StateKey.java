@@ -22,7 +22,7 @@ import java.nio.ByteBuffer;
  * 3 descriptor         opaque; never region 0
  * 4 applied index      [u64 BE]; absent: 0
  * 5 version floor      [u64 BE]; absent: 0
- * 6 hard state         [term u64 BE][vote, the rest; empty: none]; in stores of format 6 only
+ * 7 Raft log engine    [u8]; region 0 only; absent: the directory has no Raft log
  * 9 snapshot           opaque: what was reached when the log was last cut
  * 10 installing        empty: the region's records are neither the old ones nor the new; [u8 1]: they
  *                      are being removed for good; absent: neither
@@ -38,6 +38,8 @@ public record StateKey(RegionId region, Kind kind) {
 
     public static final StateKey FORMAT = new StateKey(RegionId.STORE, Kind.FORMAT);
     public static final StateKey IDENTITY = new StateKey(RegionId.STORE, Kind.IDENTITY);
+    public static final StateKey RAFT_LOG_ENGINE =
+            new StateKey(RegionId.STORE, Kind.RAFT_LOG_ENGINE);
 
     public enum Kind {
         FORMAT(1),
@@ -45,7 +47,7 @@ public record StateKey(RegionId region, Kind kind) {
         DESCRIPTOR(3),
         APPLIED_INDEX(4),
         VERSION_FLOOR(5),
-        HARD_STATE(6),
+        RAFT_LOG_ENGINE(7),
         SNAPSHOT(9),
         INSTALLING(10);
 

@@ -4,18 +4,18 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 
 /**
- * What a member of a group must not forget: the newest term it has seen and whom it voted for in
- * it. (Raft paper, figure 2: currentTerm and votedFor.)
+ * The Raft state that a replica must persist before it responds to a message: its current term and
+ * its vote in that term ({@code currentTerm} and {@code votedFor} in figure 2 of the Raft paper).
  *
- * @param term unsigned
- * @param vote name of the candidate; empty: none
+ * @param term the current term, unsigned
+ * @param vote the candidate that received the vote, or an empty string if there is none
  */
 public record HardState(long term, String vote) {
-    /** Of a member that has seen nothing yet. */
+    /** The state of a replica that has not seen any term. */
     public static final HardState NONE = new HardState(0, "");
 
-    /** The term as u64 and the vote; nothing at all for {@link #NONE}. */
-    byte[] encode() {
+    /** Encodes this state as {@code [term u64 BE][vote UTF-8]}; {@link #NONE} has no bytes. */
+    public byte[] encode() {
         if (equals(NONE)) {
             return new byte[0];
         }
@@ -23,7 +23,7 @@ public record HardState(long term, String vote) {
         return ByteBuffer.allocate(Long.BYTES + name.length).putLong(term).put(name).array();
     }
 
-    /** Reads all that remains of what {@link #encode} has made. */
+    /** Decodes the output of {@link #encode} from all remaining bytes of the buffer. */
     public static HardState decode(ByteBuffer in) {
         return in.hasRemaining()
                 ? new HardState(in.getLong(), StandardCharsets.UTF_8.decode(in).toString())

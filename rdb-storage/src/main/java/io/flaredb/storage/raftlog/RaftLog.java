@@ -1,42 +1,31 @@
 package io.flaredb.storage.raftlog;
 
-import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageException;
-import io.flaredb.storage.engine.RocksHandle;
-import io.flaredb.storage.engine.StorageEngine.Filling;
-import io.flaredb.storage.meta.StateKey;
-import io.flaredb.storage.meta.StateKey.Kind;
-import io.flaredb.storage.rocks.RocksStore;
 import java.util.List;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
-import org.rocksdb.RocksDBException;
-import org.rocksdb.WriteBatch;
 
 /**
- * The log of one group and what goes with it. Entries and snapshots are opaque to the engine: bytes
- * that the replication layer gives meaning to.
+ * The persistent Raft state of one region: log entries, hard state and snapshot metadata. Entries
+ * and snapshot metadata are opaque bytes that the replication layer interprets.
  *
- * <p>Every change is durable when its method returns, and shares its fsync with those of other
- * groups that come at the same time. A method that throws {@link NotWritableException} had no
- * effect; with any other failure it may have had, and from then on the engine refuses writes until
- * it is opened anew.
+ * <p>Every write is durable when its method returns, and shares an fsync with concurrent writes of
+ * other regions. A method that throws {@link NotWritableException} had no effect. After any other
+ * {@link StorageException} the outcome is unknown, and the storage engine rejects writes until it
+ * is reopened.
  *
- * <p>Indexes are unsigned, start at 1 and have no gaps. One thread at a time changes a log, another
- * may save the hard state meanwhile; any thread reads.
+ * <p>Indexes are unsigned, start at 1 and are contiguous. One thread at a time modifies the
+ * entries, and another thread may save the hard state concurrently. Any thread may read.
  */
 public final class RaftLog {
-    private final RocksHandle live;
-    private final Consumer<Filling> writer;
-    private final SegmentedLog log;
-    private final Consumer<Change> changer;
     private final RegionId region;
-    private final RegionLogIndex entries;
+    private final RegionLog log;
+    private final Host host;
 
-    // Changed by the thread that changes the log, after the write that made it so.
+    // Copies of the values in log, which are published only after the write is durable.
     private volatile long firstIndex;
     private volatile long lastIndex;
     private volatile List<Long> configurations;
@@ -44,62 +33,66 @@ public final class RaftLog {
     /**
      * An entry to append.
      *
-     * @param bytes not copied: must not change
-     * @param configuration whether it changes the group's members; such entries are found without
-     *     reading the whole log
+     * @param bytes the payload; it is not copied and must not be modified
+     * @param configuration whether this is a configuration change; such entries are indexed so that
+     *     they can be found without scanning the log
      */
     public record Entry(byte[] bytes, boolean configuration) {}
 
-    /** A change of the log in its files. */
-    public interface Change {
-        void make() throws RocksDBException;
+    /** A write to the {@link RaftLogStore}. */
+    public interface Write {
+        void run() throws DiskWriteException;
     }
 
     /**
-     * @param writer writes the snapshot, durably
-     * @param changer makes changes of the log, unless writes are refused
+     * The services that the storage engine provides to a log. Snapshot metadata is stored with the
+     * data because a snapshot install must update both atomically.
      */
-    public RaftLog(
-            RocksHandle live,
-            Consumer<Filling> writer,
-            SegmentedLog log,
-            Consumer<Change> changer,
-            RegionId region) {
-        this.live = live;
-        this.writer = writer;
-        this.log = log;
-        this.changer = changer;
-        this.region = region;
-        this.entries = log.entries(region);
-        this.firstIndex = entries.firstIndex();
-        this.lastIndex = entries.lastIndex();
-        this.configurations = entries.configurations();
+    public interface Host {
+        /** Runs the write unless writes are suspended, and suspends them if it fails. */
+        void write(Write write);
+
+        /** Returns the region's snapshot metadata, or null if there is none. */
+        byte @Nullable [] snapshot(RegionId region);
+
+        /** Durably saves the region's snapshot metadata. */
+        void saveSnapshot(RegionId region, byte[] snapshot);
     }
 
-    /** Index of the first entry, or of the first one there will be. */
+    /** Opens the log of a region. There must be only one instance per region at a time. */
+    public RaftLog(RegionId region, RaftLogStore store, Host host) {
+        this.region = region;
+        this.log = store.log(region);
+        this.host = host;
+        this.firstIndex = log.firstIndex();
+        this.lastIndex = log.lastIndex();
+        this.configurations = log.configurations();
+    }
+
+    /** Returns the index of the first entry, or of the next entry if the log is empty. */
     public long firstIndex() {
         return firstIndex;
     }
 
-    /** Index of the last entry; one below {@link #firstIndex()} if there is none. */
+    /** Returns the index of the last entry, or {@code firstIndex() - 1} if the log is empty. */
     public long lastIndex() {
         return lastIndex;
     }
 
-    /** Indexes of the entries that change the group's members, ascending. */
+    /** Returns the indexes of the configuration entries in ascending order. */
     public List<Long> configurations() {
         return configurations;
     }
 
     /**
-     * The bytes appended at {@code index}; null: the log does not reach there. What was cut off
-     * last can still be read.
+     * Returns the payload of the entry at {@code index}, or null if there is no such entry. Entries
+     * dropped by the most recent {@link #truncatePrefix} are still readable.
      */
     public byte @Nullable [] read(long index) {
-        return log.read(entries, index);
+        return log.read(index);
     }
 
-    /** Appends entries as {@link #append(long, List, Runnable)}, with nothing else to do. */
+    /** Appends entries like {@link #append(long, List, Runnable)}, without a callback. */
     public void append(long first, List<Entry> entries) {
         append(first, entries, () -> {});
     }
@@ -107,45 +100,45 @@ public final class RaftLog {
     /**
      * Appends entries.
      *
-     * @param first index of the first of them; must be one above {@link #lastIndex()}
-     * @param beforeSync run once they are written, before the disk is waited for: what it writes to
-     *     other logs shares the fsync. Must not throw
-     * @throws IllegalArgumentException if it is not
-     * @throws StorageException if the disk failed
+     * @param first the index of the first new entry
+     * @param beforeSync runs after the write and before the fsync, so that its own appends to other
+     *     regions share that fsync; it must not throw
+     * @throws IllegalArgumentException if {@code first} is not {@code lastIndex() + 1}
+     * @throws StorageException if the write failed
      */
     public void append(long first, List<Entry> entries, Runnable beforeSync) {
         if (first != lastIndex + 1) {
             throw new IllegalArgumentException(
-                    "log of region %s ends at %s: cannot append at %s"
+                    "cannot append at index %s: the Raft log of region %s ends at index %s"
                             .formatted(
+                                    Long.toUnsignedString(first),
                                     region,
-                                    Long.toUnsignedString(lastIndex),
-                                    Long.toUnsignedString(first)));
+                                    Long.toUnsignedString(lastIndex)));
         }
         FailPoint.LOG_APPENDING.reached();
-        change(() -> log.append(this.entries, entries, beforeSync));
+        write(() -> log.append(entries, beforeSync));
         FailPoint.LOG_APPENDED.reached();
     }
 
     /**
-     * Drops the entries below {@code firstKept}. Their bytes stay until the next time: who has
-     * looked up the first index just before, to send an entry to another replica, must not take it
-     * for lost. To cut again at the same index gives these up.
+     * Drops the entries below {@code firstKept}. They remain readable until the next call, because
+     * a replicator may have just read {@link #firstIndex()} and must still find that entry. Calling
+     * this method again with the same index deletes them.
      */
     public void truncatePrefix(long firstKept) {
         int order = Long.compareUnsigned(firstKept, firstIndex);
-        if (order < 0 || (order == 0 && !entries.hasCutOff())) {
+        if (order < 0 || (order == 0 && !log.hasRetainedEntries())) {
             return;
         }
         FailPoint.LOG_CUTTING.reached();
-        change(() -> log.cutPrefix(entries, firstKept));
+        write(() -> log.truncatePrefix(firstKept));
         FailPoint.LOG_CUT.reached();
     }
 
     /**
-     * Drops the entries above {@code lastKept}.
+     * Deletes the entries above {@code lastKept}.
      *
-     * @throws IllegalArgumentException if that is more than there are
+     * @throws IllegalArgumentException if {@code lastKept} is less than {@code firstIndex() - 1}
      */
     public void truncateSuffix(long lastKept) {
         if (Long.compareUnsigned(lastKept, lastIndex) >= 0) {
@@ -153,63 +146,49 @@ public final class RaftLog {
         }
         if (Long.compareUnsigned(lastKept + 1, firstIndex) < 0) {
             throw new IllegalArgumentException(
-                    "log of region %s begins at %s: cannot end at %s"
+                    "cannot truncate after index %s: the Raft log of region %s starts at index %s"
                             .formatted(
+                                    Long.toUnsignedString(lastKept),
                                     region,
-                                    Long.toUnsignedString(firstIndex),
-                                    Long.toUnsignedString(lastKept)));
+                                    Long.toUnsignedString(firstIndex)));
         }
-        change(() -> log.cutSuffix(entries, lastKept));
+        write(() -> log.truncateSuffix(lastKept));
     }
 
-    /** Drops all entries; the next one is appended at {@code next}. */
+    /** Deletes all entries. The next entry must be appended at index {@code next}. */
     public void reset(long next) {
-        change(() -> log.reset(entries, next));
+        write(() -> log.reset(next));
     }
 
-    private void change(Change change) {
-        changer.accept(change);
-        firstIndex = entries.firstIndex();
-        lastIndex = entries.lastIndex();
-        configurations = entries.configurations();
+    private void write(Write write) {
+        host.write(write);
+        firstIndex = log.firstIndex();
+        lastIndex = log.lastIndex();
+        configurations = log.configurations();
     }
 
-    /** What was saved last; {@link HardState#NONE} if nothing was. */
+    /** Returns the last saved hard state, or {@link HardState#NONE}. Does not read the disk. */
     public HardState hardState() {
-        return entries.hardState();
+        return log.hardState();
     }
 
-    /** Saves term and vote, both or neither. Does not wait for RocksDB. */
+    /** Saves the term and the vote atomically. A write stall of the data does not delay it. */
     public void save(HardState state) {
-        changer.accept(() -> log.save(entries, state));
+        host.write(() -> log.save(state));
     }
 
-    /** What {@link #saveSnapshot} saved last; null: the log was never cut. */
+    /** Returns the last saved snapshot metadata, or null if the log was never compacted. */
     public byte @Nullable [] snapshot() {
-        return state(Kind.SNAPSHOT);
+        return host.snapshot(region);
     }
 
     /**
-     * Saves what a replica can start from without the log before it.
+     * Saves the snapshot metadata from which the replica can restart without the preceding entries.
      *
-     * @param snapshot not copied: must not change
+     * @param snapshot is not copied and must not be modified
      */
     public void saveSnapshot(byte[] snapshot) {
-        writer.accept((database, batch) -> putState(database, batch, Kind.SNAPSHOT, snapshot));
+        host.saveSnapshot(region, snapshot);
         FailPoint.SNAPSHOT_NOTED.reached();
-    }
-
-    private StateKey key(Kind kind) {
-        return new StateKey(region, kind);
-    }
-
-    private byte @Nullable [] state(Kind kind) {
-        return live.<byte @Nullable []>use(
-                database -> database.get(ColumnFamily.RAFT_STATE, key(kind).encode()));
-    }
-
-    private void putState(RocksStore database, WriteBatch batch, Kind kind, byte[] value)
-            throws RocksDBException {
-        batch.put(database.handle(ColumnFamily.RAFT_STATE), key(kind).encode(), value);
     }
 }

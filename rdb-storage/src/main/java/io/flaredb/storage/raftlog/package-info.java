@@ -1,7 +1,9 @@
 /**
- * Durable storage for the Raft log entries and the hard state of every region in a store.
+ * The Raft log: each region's entries and hard state, independent of how they are stored.
  *
- * <p>One thread at a time modifies the log of a region. Any thread may read it.
+ * <p>{@link io.flaredb.storage.raftlog.RaftLog} is the API for the replication layer. It delegates
+ * to a {@link io.flaredb.storage.raftlog.RaftLogStore}, which a subpackage implements. Writes run
+ * on the caller's thread, and any thread may read.
  */
 @NullMarked
 package io.flaredb.storage.raftlog;

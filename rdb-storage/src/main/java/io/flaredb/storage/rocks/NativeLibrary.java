@@ -45,7 +45,7 @@ public final class NativeLibrary {
         if (PROBLEM != null) {
             Throwable cause = PROBLEM.getCause() == null ? PROBLEM : PROBLEM.getCause();
             throw new DataDirectoryUnusableException(
-                    ("data folder %s cannot be opened: RocksDB's native code cannot be loaded by way"
+                    ("data directory %s cannot be opened: RocksDB's native code cannot be loaded by way"
                                     + " of %s (%s). Name another folder, where files may be written"
                                     + " and run, by the environment variable ROCKSDB_SHAREDLIB_DIR")
                             .formatted(dataDir, unpackedTo(), cause.getMessage()),

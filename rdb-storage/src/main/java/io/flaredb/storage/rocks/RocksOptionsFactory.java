@@ -13,13 +13,13 @@ import org.rocksdb.RocksDB;
 import org.rocksdb.WALRecoveryMode;
 
 /** RocksDB's options for a store. Owns their native memory; close it after the database. */
-final class RocksOptionsFactory implements AutoCloseable {
+public final class RocksOptionsFactory implements AutoCloseable {
     private static final double BLOOM_BITS_PER_KEY = 10;
 
     private static final int PROCESSORS = Runtime.getRuntime().availableProcessors();
 
     /** Threads that flush and compact. */
-    private static final int BACKGROUND_JOBS = Math.clamp(PROCESSORS / 2, 2, 8);
+    public static final int BACKGROUND_JOBS = Math.clamp(PROCESSORS / 2, 2, 8);
 
     /** Of one compaction: with few of them nothing else would go on. */
     private static final int COMPACTING_THREADS = Math.clamp(PROCESSORS / 4, 1, 4);

@@ -11,7 +11,6 @@ import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.datadir.GroupSync;
-import io.flaredb.storage.datadir.StoredFamilies;
 import io.flaredb.storage.engine.RocksHandle;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.RangeDeletion;
@@ -59,7 +58,7 @@ public final class RocksStore implements AutoCloseable {
     private final AtomicBoolean abandoned = new AtomicBoolean();
     private final RocksOptionsFactory tuning;
     private final RocksDB rocks;
-    private final GroupSync sync;
+    private final GroupSync<RocksDBException> sync;
     private final WriteStallRetry patience;
     private final RowCache cache;
     private final WriteBuffer pending;
@@ -87,7 +86,7 @@ public final class RocksStore implements AutoCloseable {
         this.folder = folder;
         this.tuning = tuning;
         this.rocks = rocks;
-        this.sync = new GroupSync(rocks::syncWal);
+        this.sync = new GroupSync<>(rocks::syncWal, RocksStore::syncFailure);
         this.patience =
                 new WriteStallRetry(
                         () -> property(WriteStallRetry.BACKGROUND_ERRORS),
@@ -154,11 +153,30 @@ public final class RocksStore implements AutoCloseable {
     }
 
     private static List<ColumnFamily> presentFamilies(DataDirectory folder) {
-        if (!folder.hasDatabase()) {
+        if (!RocksDirectory.hasDatabase(folder.path())) {
             return List.of(ColumnFamily.RAW);
         }
-        folder.checkLogs();
-        return StoredFamilies.list(folder.path());
+        RocksDirectory.verifyWals(folder.path());
+        return storedFamilies(folder.path());
+    }
+
+    /**
+     * Returns the column families of the database in a directory, without modifying it.
+     *
+     * @throws io.flaredb.storage.DataDirectoryUnusableException if one of them is unknown
+     */
+    public static List<ColumnFamily> storedFamilies(Path directory) {
+        List<ColumnFamily> all = List.of(ColumnFamily.values());
+        List<String> stored =
+                RocksDirectory.columnFamilies(
+                        directory, all.stream().map(ColumnFamily::familyName).toList());
+        return all.stream().filter(family -> stored.contains(family.familyName())).toList();
+    }
+
+    private static RocksDBException syncFailure(Throwable cause) {
+        return cause instanceof RocksDBException failure
+                ? failure
+                : new RocksDBException("the WAL fsync failed: " + cause);
     }
 
     public Set<ColumnFamily> missingFamilies() {
@@ -306,7 +324,7 @@ public final class RocksStore implements AutoCloseable {
      */
     public void writeThenSync(WriteBatch batch) throws RocksDBException {
         patience.insist(() -> rocks.write(loggedOrStalled, batch));
-        sync.join();
+        sync.await();
     }
 
     /**
@@ -430,16 +448,7 @@ public final class RocksStore implements AutoCloseable {
      */
     public void abandon() {
         if (abandoned.compareAndSet(false, true)) {
-            Thread.ofPlatform().daemon().name("abandon-rocksdb").start(this::abandonNow);
-        }
-    }
-
-    private void abandonNow() {
-        try {
-            rocks.disableFileDeletions();
-            rocks.pauseBackgroundWork(); // waits for it
-        } catch (RocksDBException e) {
-            LOG.warn("RocksDB goes on in {}: {}", folder, e.getMessage()); // read-only, then
+            RocksDirectory.abandon(rocks, folder);
         }
     }
 

@@ -42,7 +42,7 @@ public final class WriteStallRetry {
     private final LongSupplier nanoClock;
 
     /** A write that RocksDB must not let wait. */
-    interface Attempt {
+    public interface Attempt {
         void run() throws RocksDBException;
     }
 
@@ -50,7 +50,7 @@ public final class WriteStallRetry {
      * @param backgroundErrors {@link #BACKGROUND_ERRORS} since the database was opened
      * @param hasSpace whether the disk has some to spare
      */
-    WriteStallRetry(
+    public WriteStallRetry(
             LongSupplier backgroundErrors, BooleanSupplier hasSpace, LongSupplier nanoClock) {
         this.backgroundErrors = backgroundErrors;
         this.hasSpace = hasSpace;
@@ -61,7 +61,7 @@ public final class WriteStallRetry {
      * @throws RocksDBException with {@link RocksErrors#isStall} if it waited in vain and has
      *     written nothing
      */
-    void insist(Attempt attempt) throws RocksDBException {
+    public void insist(Attempt attempt) throws RocksDBException {
         insist(attempt, AFTER_FAILURE_NANOS);
     }
 

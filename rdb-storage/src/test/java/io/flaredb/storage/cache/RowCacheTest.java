@@ -83,7 +83,7 @@ final class RowCacheTest {
         assertThatThrownBy(() -> RocksHandle.recordCache(Path.of("data"), beyondAnyMachine))
                 .isInstanceOf(NoMemoryException.class)
                 .hasMessage(
-                        "data folder data: there is no memory for a record cache of 1099511627776"
+                        "data directory data: there is no memory for a record cache of 1099511627776"
                                 + " MiB: make it smaller, or 0 for none");
     }
 

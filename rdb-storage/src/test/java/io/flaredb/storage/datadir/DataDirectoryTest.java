@@ -10,21 +10,16 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DataDirectoryInUseException;
 import io.flaredb.storage.DataDirectoryUnusableException;
-import io.flaredb.storage.DirectoryCopy;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.RawStore;
-import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
-import io.flaredb.storage.raftlog.HardState;
-import io.flaredb.storage.raftlog.RaftLog;
+import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.RocksStore;
-import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
@@ -32,6 +27,8 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
 
@@ -75,26 +72,15 @@ final class DataDirectoryTest {
 
         assertThatThrownBy(engine::checkFolder)
                 .isInstanceOf(DataCorruptionException.class)
-                .hasMessageContaining("is another one than when it was opened");
+                .hasMessageContaining("was replaced while it was open");
         engine.close();
         assertThat(here.toFile().list()).containsExactlyInAnyOrder(before);
     }
 
     @Test
-    void hasExactlyItsColumnFamilies() throws Exception {
-        StorageEngine.open(dir, OPTIONS).close();
-        try (Options options = new Options()) {
-            assertThat(RocksDB.listColumnFamilies(options, dir.toString()))
-                    .extracting(Bytes::of)
-                    .extracting(Bytes::utf8)
-                    .containsExactlyInAnyOrder("default", "cas", "raft_state", "requests");
-        }
-    }
-
-    @Test
     void refusesAFolderWithForeignFiles() throws Exception {
         Files.writeString(dir.resolve("holiday.jpg"), "x");
-        assertUnusable("is not empty and not FlareDB's: it holds holiday.jpg");
+        assertUnusable("is not empty and does not belong to FlareDB: it contains holiday.jpg");
         assertThat(dir.toFile().list()).containsExactly("holiday.jpg");
     }
 
@@ -104,8 +90,8 @@ final class DataDirectoryTest {
                 RocksDB other = RocksDB.open(options, dir.toString())) {
             other.put(new byte[] {1}, new byte[] {2});
         }
-        assertUnusable("is not empty and not FlareDB's");
-        assertThat(dir.resolve(DataDirectory.CLAIM)).doesNotExist();
+        assertUnusable("is not empty and does not belong to FlareDB");
+        assertThat(dir.resolve(DataDirectory.MARKER)).doesNotExist();
     }
 
     @Test
@@ -129,49 +115,34 @@ final class DataDirectoryTest {
         Path file = Files.writeString(dir.resolve("file"), "x");
         assertThatThrownBy(() -> StorageEngine.open(file, OPTIONS))
                 .isInstanceOf(DataDirectoryUnusableException.class)
-                .hasMessage("data folder %s is not a directory".formatted(file));
+                .hasMessage("data directory %s is not a directory".formatted(file));
         assertThatThrownBy(() -> StorageEngine.open(file.resolve("below"), OPTIONS))
                 .isInstanceOf(DataDirectoryUnusableException.class)
                 .hasMessageContaining(file.toString());
     }
 
-    @Test
-    void takesOverTermsAndVotesOfFormat6() {
-        RegionId region = new RegionId(7);
-        byte[] vote = "me".getBytes(StandardCharsets.UTF_8);
+    @ParameterizedTest
+    @ValueSource(ints = {6, 7, 9})
+    void rejectsOlderAndNewerFormats(int version) {
         StorageEngine.open(dir, OPTIONS).close();
-        RawStore.put(
-                dir,
-                ColumnFamily.RAFT_STATE,
-                Bytes.wrap(new StateKey(region, StateKey.Kind.HARD_STATE).encode()),
-                ByteBuffer.allocate(Long.BYTES + vote.length).putLong(3).put(vote).array());
-        setFormat(6);
-        for (int opened = 0; opened < 2; opened++) {
-            try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
-                assertThat(engine.replicas().log(region).hardState())
-                        .isEqualTo(new HardState(3, "me"));
-            }
-        }
-    }
+        setFormat(version);
 
-    @Test
-    void refusesANewerFormat() {
-        StorageEngine.open(dir, OPTIONS).close();
-        setFormat(8);
-        assertUnusable("has format 8: this FlareDB reads formats 6 and 7");
+        assertUnusable(
+                "has format " + version + ", but this version of FlareDB supports only format 8");
     }
 
     @Test
     void completesAStoreWhoseCreationWasInterrupted() {
-        try (DataDirectory folder = DataDirectory.hold(dir)) {
-            assertThat(folder.hasDatabase()).isFalse(); // nothing but the claim
+        try (DataDirectory folder = DataDirectory.lock(dir)) {
+            assertThat(RocksDirectory.hasDatabase(folder.path()))
+                    .isFalse(); // nothing but the claim
         }
         StorageEngine.open(dir, OPTIONS).close();
     }
 
     @Test
     void completesAStoreWithSomeColumnFamilies() {
-        try (DataDirectory folder = DataDirectory.hold(dir);
+        try (DataDirectory folder = DataDirectory.lock(dir);
                 RocksStore database = RocksStore.open(folder, OPTIONS, new RowCache(0))) {
             database.createFamily(ColumnFamily.CAS);
         }
@@ -188,13 +159,13 @@ final class DataDirectoryTest {
         RawStore.dropFamily(dir, ColumnFamily.CAS);
         assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
                 .isInstanceOf(DataCorruptionException.class)
-                .hasMessage("data folder %s has lost the column family cas".formatted(dir));
+                .hasMessage("data directory %s has lost the column family cas".formatted(dir));
     }
 
     @Test
     void refusesRecordsWithoutAFormat() {
         RawStore.put(dir, ColumnFamily.RAW, Bytes.utf8("k"), new byte[] {1});
-        assertUnusable("holds records that no FlareDB store has written");
+        assertUnusable("contains data that FlareDB did not write");
     }
 
     @Test
@@ -205,25 +176,6 @@ final class DataDirectoryTest {
                 .hasMessageContaining(folder.toString())
                 .hasMessageContaining("beyond U+FFFF");
         assertThat(folder).doesNotExist();
-    }
-
-    @Test
-    void keepsTheLogsOfAStoreThatHasLostAllElse(@TempDir Path killed) throws Exception {
-        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
-            RaftLog.Entry entry = new RaftLog.Entry(new byte[] {1}, false);
-            engine.replicas().log(EngineTest.REGION).append(1, List.of(entry));
-            DirectoryCopy.make(dir, killed);
-        }
-        try (var logs = Files.newDirectoryStream(killed, "*.log")) {
-            for (Path log : logs) {
-                Files.write(log, new byte[0]);
-            }
-        }
-        for (int attempt = 0; attempt < 2; attempt++) {
-            assertThatThrownBy(() -> StorageEngine.open(killed, OPTIONS))
-                    .isInstanceOf(DataCorruptionException.class)
-                    .hasMessageContaining("it has logs of regions, but nothing else of them");
-        }
     }
 
     @Test
@@ -244,7 +196,7 @@ final class DataDirectoryTest {
             for (Path path : List.of(dir, link)) {
                 assertThatThrownBy(() -> StorageEngine.open(path, OPTIONS))
                         .isInstanceOf(DataDirectoryInUseException.class)
-                        .hasMessage("data folder %s is in use by this process".formatted(dir));
+                        .hasMessage("data directory %s is in use by this process".formatted(dir));
             }
             engine.putRegion(EngineTest.REGION, new byte[0]);
         } finally {
@@ -258,12 +210,12 @@ final class DataDirectoryTest {
     void refusesAFolderThatAnotherClassLoaderOfThisProcessHasOpen() throws Exception {
         StorageEngine.open(dir, OPTIONS).close();
         try (FileChannel claim =
-                FileChannel.open(dir.resolve(DataDirectory.CLAIM), StandardOpenOption.WRITE)) {
+                FileChannel.open(dir.resolve(DataDirectory.MARKER), StandardOpenOption.WRITE)) {
             claim.lock();
             for (int attempt = 0; attempt < 2; attempt++) {
                 assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
                         .isInstanceOf(DataDirectoryInUseException.class)
-                        .hasMessage("data folder %s is in use by this process".formatted(dir));
+                        .hasMessage("data directory %s is in use by this process".formatted(dir));
             }
         }
         StorageEngine.open(dir, OPTIONS).close();
@@ -277,7 +229,8 @@ final class DataDirectoryTest {
             for (int attempt = 0; attempt < 2; attempt++) {
                 assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
                         .isInstanceOf(DataDirectoryInUseException.class)
-                        .hasMessage("data folder %s is in use by another process".formatted(dir));
+                        .hasMessage(
+                                "data directory %s is in use by another process".formatted(dir));
             }
             assertThat(child.acknowledged()).isEqualTo(2);
         }
@@ -295,7 +248,7 @@ final class DataDirectoryTest {
     private void assertUnusable(String message) {
         assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
                 .isInstanceOf(DataDirectoryUnusableException.class)
-                .hasMessageStartingWith("data folder " + dir)
+                .hasMessageStartingWith("data directory " + dir)
                 .hasMessageContaining(message);
         assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS)) // and is not held
                 .isInstanceOf(DataDirectoryUnusableException.class);

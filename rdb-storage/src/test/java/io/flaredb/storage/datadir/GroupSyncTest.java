@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.storage.DiskWriteException;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -12,7 +14,6 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.rocksdb.RocksDBException;
 
 class GroupSyncTest {
     private static final Duration DEADLINE = Duration.ofSeconds(30);
@@ -20,14 +21,16 @@ class GroupSyncTest {
     private final AtomicInteger begun = new AtomicInteger();
     private final Semaphore mayEnd = new Semaphore(0);
     private volatile boolean broken;
-    private final GroupSync sync =
-            new GroupSync(() -> {
-                begun.incrementAndGet();
-                mayEnd.acquireUninterruptibly();
-                if (broken) {
-                    throw new RocksDBException("no disk");
-                }
-            });
+    private final GroupSync<DiskWriteException> sync =
+            new GroupSync<>(
+                    () -> {
+                        begun.incrementAndGet();
+                        mayEnd.acquireUninterruptibly();
+                        if (broken) {
+                            throw DiskWriteException.of(new IOException("no disk"));
+                        }
+                    },
+                    DiskWriteException::of);
     private final List<Thread> threads = new ArrayList<>();
 
     @AfterEach
@@ -56,26 +59,26 @@ class GroupSyncTest {
     }
 
     @Test
-    void whoseWriteIsCoveredAlreadyNeedsNoSyncOfItsOwn() throws RocksDBException {
+    void whoseWriteIsCoveredAlreadyNeedsNoSyncOfItsOwn() throws DiskWriteException {
         mayEnd.release(2);
-        long covering = sync.next();
-        sync.join();
-        sync.join(covering);
+        long covering = sync.ticket();
+        sync.await();
+        sync.await(covering);
         assertThat(begun).hasValue(1);
 
-        sync.join(sync.next());
+        sync.await(sync.ticket());
         assertThat(begun).hasValue(2);
     }
 
     @Test
     void tellsForHowLongTheDiskHasBeenBusy() {
-        assertThat(sync.underWayNanos()).isZero();
+        assertThat(sync.runningNanos()).isZero();
         CompletableFuture<Void> first = join();
-        await().atMost(DEADLINE).until(() -> sync.underWayNanos() > 1_000_000);
+        await().atMost(DEADLINE).until(() -> sync.runningNanos() > 1_000_000);
 
         mayEnd.release();
         await().atMost(DEADLINE).until(first::isDone);
-        assertThat(sync.underWayNanos()).isZero();
+        assertThat(sync.runningNanos()).isZero();
     }
 
     @Test
@@ -104,7 +107,7 @@ class GroupSyncTest {
         assertThat(first).isCompletedExceptionally();
         assertThat(second).isCompletedExceptionally();
         broken = false;
-        assertThatThrownBy(sync::join).isInstanceOf(RocksDBException.class);
+        assertThatThrownBy(sync::await).isInstanceOf(DiskWriteException.class);
         assertThat(begun).hasValue(1);
     }
 
@@ -115,9 +118,9 @@ class GroupSyncTest {
                         .daemon()
                         .start(() -> {
                             try {
-                                sync.join();
+                                sync.await();
                                 ended.complete(null);
-                            } catch (RocksDBException e) {
+                            } catch (DiskWriteException e) {
                                 ended.completeExceptionally(e);
                             }
                         }));
@@ -134,6 +137,6 @@ class GroupSyncTest {
     private static boolean waitsForOthers(Thread thread) {
         return thread.getState() == Thread.State.WAITING
                 && List.of(thread.getStackTrace()).stream()
-                        .anyMatch(frame -> frame.getMethodName().equals("begins"));
+                        .anyMatch(frame -> frame.getMethodName().equals("awaitOrLead"));
     }
 }

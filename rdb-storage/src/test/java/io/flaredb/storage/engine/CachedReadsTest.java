@@ -38,7 +38,7 @@ final class CachedReadsTest extends EngineTest {
 
     @Test
     void aRecordThatWasReadIsNotSoughtAgainUntilTheDatabaseIsReopened() {
-        try (DataDirectory folder = DataDirectory.hold(elsewhere);
+        try (DataDirectory folder = DataDirectory.lock(elsewhere);
                 RocksHandle live = RocksHandle.open(folder, SMALL)) {
             KvReader reader = new KvReader(live);
             for (ColumnFamily family : new ColumnFamily[] {ColumnFamily.RAW, ColumnFamily.CAS}) {

@@ -13,7 +13,9 @@ import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.NotWritableException;
+import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.SmallDisk;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.WriteFailedException;
@@ -34,6 +36,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.rocksdb.RocksDBException;
 
@@ -73,7 +76,7 @@ final class DiskFullTest {
                 assertThat(writeUntilRefused(engine, valueBytes))
                         .isInstanceOf(WriteFailedException.class)
                         .hasMessage(
-                                "writing to data folder %s failed, the outcome is unknown: disk full"
+                                "writing to data directory %s failed, the outcome is unknown: disk full"
                                         .formatted(folder));
                 await().atMost(Duration.ofSeconds(60))
                         .untilAsserted(() -> {
@@ -122,7 +125,7 @@ final class DiskFullTest {
         try (StorageEngine engine = StorageEngine.open(folder, OPTIONS)) {
             assertThat(write(engine, 100)).isNull();
         }
-        try (DataDirectory held = DataDirectory.hold(folder);
+        try (DataDirectory held = DataDirectory.lock(folder);
                 RocksHandle live = RocksHandle.open(held, OPTIONS)) {
             disk.fillUpTo(0);
             assertThatThrownBy(live::reopen).isInstanceOf(StorageException.class);
@@ -135,8 +138,11 @@ final class DiskFullTest {
         }
     }
 
-    @Test
-    void keepsAllThatALogAcknowledgedBeforeTheDiskWasFull() throws Exception {
+    @ParameterizedTest
+    @EnumSource
+    void keepsAllThatALogAcknowledgedBeforeTheDiskWasFull(RaftLogEngine logEngine)
+            throws Exception {
+        StorageEngine.open(folder, OPTIONS.withRaftLogEngine(logEngine)).close();
         List<RaftLog.Entry> entry = List.of(new RaftLog.Entry(randomBytes(20_000), false));
         try (StorageEngine engine = StorageEngine.open(folder, OPTIONS)) {
             RaftLog log = engine.replicas().log(REGION);
@@ -174,7 +180,7 @@ final class DiskFullTest {
     @Test
     void countsAFlushThatFailed() throws Exception {
         WriteSet effects = put(key(0), randomBytes(4 << 20)); // more than flushing gives back
-        try (DataDirectory held = DataDirectory.hold(folder);
+        try (DataDirectory held = DataDirectory.lock(folder);
                 RocksHandle live = RocksHandle.open(held, OPTIONS)) {
             live.use(database -> {
                 assertThat(database.property(WriteStallRetry.BACKGROUND_ERRORS)).isZero();
@@ -193,7 +199,7 @@ final class DiskFullTest {
     void flushesOnceThereIsSpaceAgain() throws Exception {
         Bytes key = key(0);
         byte[] large = randomBytes(4 << 20); // more than flushing gives back
-        try (DataDirectory held = DataDirectory.hold(folder);
+        try (DataDirectory held = DataDirectory.lock(folder);
                 RocksHandle live = RocksHandle.open(held, OPTIONS)) {
             RocksStore database = live.use(open -> open);
             database.writeUnlogged(put(key, large));
@@ -213,7 +219,7 @@ final class DiskFullTest {
     void takesRecordsOverOnceThereIsSpaceAgainAlsoIfAReadWasRefused() throws Exception {
         Bytes waiting = key(1);
         byte[] small = randomBytes(10);
-        try (DataDirectory held = DataDirectory.hold(folder);
+        try (DataDirectory held = DataDirectory.lock(folder);
                 RocksHandle live = RocksHandle.open(held, OPTIONS)) {
             RocksStore database = live.use(open -> open);
             database.writeUnlogged(put(key(0), randomBytes(4 << 20)));
@@ -249,11 +255,11 @@ final class DiskFullTest {
     }
 
     private void assertSuspended(StorageEngine engine) {
-        String message = "data folder %s is not writable: disk full".formatted(folder);
+        String message = "data directory %s is not writable: disk full".formatted(folder);
         assertThat(write(engine, 10))
                 .isInstanceOf(NotWritableException.class)
                 .hasMessageStartingWith(message)
-                .hasMessageMatching(".* [(]\\d+ KiB free, \\d+ KiB needed to go on[)]");
+                .hasMessageMatching(".* [(]\\d+ KiB free, \\d+ KiB required[)]");
         assertThatThrownBy(engine::newBatch)
                 .isInstanceOf(NotWritableException.class)
                 .hasMessageStartingWith(message);

@@ -5,7 +5,9 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.Command;
+import io.flaredb.storage.DirectoryCopy;
 import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.raftlog.HardState;
@@ -16,6 +18,8 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 class ReplicaStorageTest extends EngineTest {
     private void applyInMemory(long index, String key, String value) {
@@ -90,9 +94,13 @@ class ReplicaStorageTest extends EngineTest {
         assertThat(engine.appliedIndex(REGION)).isZero();
     }
 
-    @Test
-    void aKilledProcessLosesNoEntryAndItsRecordsFitTheirIndex() throws Exception {
+    @ParameterizedTest
+    @EnumSource
+    void aKilledProcessLosesNoEntryAndItsRecordsFitTheirIndex(RaftLogEngine logEngine)
+            throws Exception {
         engine.close();
+        DirectoryCopy.delete(dir);
+        StorageEngine.open(dir, SMALL.withRaftLogEngine(logEngine)).close();
         long last = 0;
         for (int round = 1; round <= 4; round++) {
             last = killedAfter(round, last + 150L * round);

@@ -56,7 +56,7 @@ final class StoreStateTest extends EngineTest {
         assertThatThrownBy(() -> StorageEngine.open(dir, SMALL, ProcessRole.STORE))
                 .isInstanceOf(DataDirectoryUnusableException.class)
                 .hasMessage(
-                        "data folder %s belongs to a placement driver, not to a store"
+                        "data directory %s belongs to a placement driver, not to a store"
                                 .formatted(dir.toAbsolutePath()));
         engine = StorageEngine.open(dir, SMALL, ProcessRole.PLACEMENT_DRIVER);
     }

@@ -5,84 +5,86 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.ArrayList;
 import java.util.List;
 
-/** What a region's log must hold, in lists, and the replica's term and vote. */
-final class ModelLog {
+/** An in-memory reference model of a {@link RegionLog}. */
+public final class ModelLog {
     private long first = 1;
-    private long firstCutOff = 1;
-    private List<RaftLog.Entry> cutOff = List.of();
+    private long firstRetained = 1;
+    private List<RaftLog.Entry> retained = List.of();
     private List<RaftLog.Entry> live = List.of();
     private HardState hardState = HardState.NONE;
 
-    ModelLog copy() {
+    public ModelLog copy() {
         ModelLog copy = new ModelLog();
         copy.first = first;
-        copy.firstCutOff = firstCutOff;
-        copy.cutOff = cutOff;
+        copy.firstRetained = firstRetained;
+        copy.retained = retained;
         copy.live = live;
         copy.hardState = hardState;
         return copy;
     }
 
-    long first() {
+    public long first() {
         return first;
     }
 
-    long last() {
+    public long last() {
         return first + live.size() - 1;
     }
 
-    HardState hardState() {
+    public HardState hardState() {
         return hardState;
     }
 
-    void save(HardState next) {
+    public void save(HardState next) {
         hardState = next;
     }
 
-    void append(List<RaftLog.Entry> entries) {
+    public void append(List<RaftLog.Entry> entries) {
         live = new ArrayList<>(live);
         live.addAll(entries);
     }
 
-    void cutPrefix(long firstKept) {
-        int kept = (int) Math.min(firstKept - first, live.size());
-        firstCutOff = first;
-        cutOff = live.subList(0, kept);
-        live = live.subList(kept, live.size());
+    public void truncatePrefix(long firstKept) {
+        int dropped = (int) Math.min(firstKept - first, live.size());
+        firstRetained = first;
+        retained = live.subList(0, dropped);
+        live = live.subList(dropped, live.size());
         first = firstKept;
     }
 
-    void cutSuffix(long lastKept) {
+    public void truncateSuffix(long lastKept) {
         live = live.subList(0, (int) (lastKept + 1 - first));
     }
 
-    void reset(long next) {
+    public void reset(long next) {
         first = next;
-        firstCutOff = next;
-        cutOff = List.of();
+        firstRetained = next;
+        retained = List.of();
         live = List.of();
     }
 
-    void assertIs(SegmentedLog log, RegionLogIndex entries) {
-        assertThat(entries.firstIndex()).isEqualTo(first);
-        assertThat(entries.lastIndex()).isEqualTo(last());
-        assertThat(entries.hardState()).isEqualTo(hardState);
-        assertHolds(log, entries, firstCutOff, cutOff);
-        assertHolds(log, entries, first, live);
-        assertThat(log.read(entries, last() + 1)).isNull();
+    /** Asserts that the log has exactly this model's entries and hard state. */
+    public void assertMatches(RegionLog log) {
+        assertThat(log.firstIndex()).isEqualTo(first);
+        assertThat(log.lastIndex()).isEqualTo(last());
+        assertThat(log.hardState()).isEqualTo(hardState);
+        assertThat(log.hasRetainedEntries()).isEqualTo(!retained.isEmpty());
+        assertContains(log, firstRetained, retained);
+        assertContains(log, first, live);
+        assertThat(log.read(firstRetained - 1)).isNull();
+        assertThat(log.read(last() + 1)).isNull();
         List<Long> configurations = new ArrayList<>();
         for (int i = 0; i < live.size(); i++) {
             if (live.get(i).configuration()) {
                 configurations.add(first + i);
             }
         }
-        assertThat(entries.configurations()).isEqualTo(configurations);
+        assertThat(log.configurations()).isEqualTo(configurations);
     }
 
-    private static void assertHolds(
-            SegmentedLog log, RegionLogIndex entries, long from, List<RaftLog.Entry> expected) {
+    private static void assertContains(RegionLog log, long from, List<RaftLog.Entry> expected) {
         for (int i = 0; i < expected.size(); i++) {
-            assertThat(log.read(entries, from + i)).isEqualTo(expected.get(i).bytes());
+            assertThat(log.read(from + i)).isEqualTo(expected.get(i).bytes());
         }
     }
 }

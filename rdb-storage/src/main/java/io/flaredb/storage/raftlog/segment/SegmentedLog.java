@@ -1,14 +1,18 @@
-package io.flaredb.storage.raftlog;
+package io.flaredb.storage.raftlog.segment;
 
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DataDirectoryUnusableException;
+import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.datadir.GroupSync;
-import io.flaredb.storage.raftlog.OffsetIndex.Place;
-import io.flaredb.storage.raftlog.RecordHeader.Kind;
+import io.flaredb.storage.raftlog.HardState;
+import io.flaredb.storage.raftlog.RaftLog;
+import io.flaredb.storage.raftlog.RaftLogStore;
+import io.flaredb.storage.raftlog.RegionLog;
+import io.flaredb.storage.raftlog.segment.OffsetIndex.Place;
+import io.flaredb.storage.raftlog.segment.RecordHeader.Kind;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -19,7 +23,6 @@ import java.util.Objects;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
-import org.rocksdb.RocksDBException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -43,11 +46,11 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe. Changes are durable when the method returns. One that fails may have had an
  * effect, and all later ones fail until the log is opened anew.
  */
-public final class SegmentedLog implements AutoCloseable {
+public final class SegmentedLog implements RaftLogStore {
     private static final Logger LOG = LoggerFactory.getLogger(SegmentedLog.class);
 
     /** Where it is in a data folder. */
-    static final String FOLDER = "raft-log";
+    public static final String DIRECTORY = "raft-log";
 
     /** What its files are long in a store. */
     public static final int SEGMENT_BYTES = 16 << 20;
@@ -55,17 +58,21 @@ public final class SegmentedLog implements AutoCloseable {
     /** Files that are read at a time to move entries out of them: nobody can write meanwhile. */
     private static final int MOST_READ = 4;
 
+    /** The current segment and one older segment with live entries. */
+    private static final int USUAL_SEGMENTS = 2;
+
     private final int segmentBytes;
     private final SegmentDirectory folder; // guarded by lock
     private final Map<RegionId, RegionLogIndex> regions;
     private final SegmentWriter writer; // guarded by lock
-    private final GroupSync sync = new GroupSync(this::syncNewest);
+    private final GroupSync<DiskWriteException> sync =
+            new GroupSync<>(this::syncNewest, DiskWriteException::of);
     private final ReentrantLock lock = new ReentrantLock();
 
     private final LogSegments segments; // changed by who holds the lock
     private volatile boolean closed; // the same
     private volatile long durablePosition; // changed by who syncs
-    private @Nullable RocksDBException failure; // guarded by lock
+    private @Nullable DiskWriteException failure; // guarded by lock
     private volatile long lockedNanos; // since when, of System.nanoTime; 0: lock is free
 
     private SegmentedLog(LogRecovery recovered, SegmentDirectory folder, int segmentBytes)
@@ -89,7 +96,7 @@ public final class SegmentedLog implements AutoCloseable {
      * @throws DataDirectoryUnusableException if that is not possible
      */
     public static void create(Path dataFolder, int segmentBytes) {
-        Path path = dataFolder.resolve(FOLDER);
+        Path path = dataFolder.resolve(DIRECTORY);
         try {
             SegmentDirectory.empty(path);
             SegmentDirectory.sync(dataFolder);
@@ -107,7 +114,7 @@ public final class SegmentedLog implements AutoCloseable {
 
     /** Whether a data folder has a log that anything was ever written to. */
     public static boolean isInUse(Path dataFolder) {
-        Path path = dataFolder.resolve(FOLDER);
+        Path path = dataFolder.resolve(DIRECTORY);
         if (!Files.isDirectory(path)) {
             return false;
         }
@@ -134,10 +141,10 @@ public final class SegmentedLog implements AutoCloseable {
      * @throws DataCorruptionException if it is damaged
      */
     public static SegmentedLog open(Path dataFolder, int segmentBytes) {
-        Path path = dataFolder.resolve(FOLDER);
+        Path path = dataFolder.resolve(DIRECTORY);
         if (!Files.isDirectory(path)) {
             throw new DataCorruptionException(
-                    "data folder " + dataFolder + " is damaged: it has no " + FOLDER, null);
+                    "data folder " + dataFolder + " is damaged: it has no " + DIRECTORY, null);
         }
         try {
             SegmentDirectory folder = new SegmentDirectory(path, segmentBytes);
@@ -147,13 +154,23 @@ public final class SegmentedLog implements AutoCloseable {
         }
     }
 
-    /** How many files are in use. */
-    public int fileCount() {
-        return segments.all().size();
+    @Override
+    public RegionLog log(RegionId region) {
+        return new SegmentRegionLog(this, entries(region));
+    }
+
+    @Override
+    public boolean hasReclaimableSpace() {
+        return segments.all().size() > USUAL_SEGMENTS;
+    }
+
+    @Override
+    public void abandon() {
+        // Only writes create or delete files, and the storage engine has suspended them.
     }
 
     /** What is known of a region's log. */
-    public RegionLogIndex entries(RegionId region) {
+    RegionLogIndex entries(RegionId region) {
         return regions.computeIfAbsent(region, RegionLogIndex::new);
     }
 
@@ -174,7 +191,7 @@ public final class SegmentedLog implements AutoCloseable {
      * @param beforeSync run once they are written, before the disk is waited for
      */
     void append(RegionLogIndex log, List<RaftLog.Entry> entries, Runnable beforeSync)
-            throws RocksDBException {
+            throws DiskWriteException {
         long bytes = 0;
         for (RaftLog.Entry entry : entries) {
             bytes += RecordHeader.sizeBytes(entry.bytes().length);
@@ -202,7 +219,7 @@ public final class SegmentedLog implements AutoCloseable {
     }
 
     /** Notes term and vote of a region's replica. */
-    public void save(RegionLogIndex log, HardState state) throws RocksDBException {
+    void save(RegionLogIndex log, HardState state) throws DiskWriteException {
         byte[] bytes = state.encode();
         change(
                 RecordHeader.sizeBytes(bytes.length),
@@ -214,22 +231,22 @@ public final class SegmentedLog implements AutoCloseable {
     }
 
     /** As {@link RegionLogIndex#cutPrefix}. */
-    void cutPrefix(RegionLogIndex log, long firstKept) throws RocksDBException {
+    void cutPrefix(RegionLogIndex log, long firstKept) throws DiskWriteException {
         cut(Kind.PREFIX_CUT, log, firstKept, () -> List.of(log.cutPrefix(firstKept)));
     }
 
     /** As {@link RegionLogIndex#cutSuffix}. */
-    void cutSuffix(RegionLogIndex log, long lastKept) throws RocksDBException {
+    void cutSuffix(RegionLogIndex log, long lastKept) throws DiskWriteException {
         cut(Kind.SUFFIX_CUT, log, lastKept, () -> List.of(log.cutSuffix(lastKept)));
     }
 
     /** As {@link RegionLogIndex#reset}. */
-    void reset(RegionLogIndex log, long next) throws RocksDBException {
+    void reset(RegionLogIndex log, long next) throws DiskWriteException {
         cut(Kind.RESET, log, next, () -> log.reset(next));
     }
 
     private void cut(Kind kind, RegionLogIndex log, long index, Supplier<List<OffsetIndex>> cut)
-            throws RocksDBException {
+            throws DiskWriteException {
         change(
                 RecordHeader.HEAD_BYTES,
                 () -> {
@@ -245,14 +262,14 @@ public final class SegmentedLog implements AutoCloseable {
         void write() throws IOException;
     }
 
-    private void change(long bytes, Change change) throws RocksDBException {
+    private void change(long bytes, Change change) throws DiskWriteException {
         change(bytes, change, () -> {});
     }
 
     /**
      * @param bytes of the records that it writes
      */
-    private void change(long bytes, Change change, Runnable beforeSync) throws RocksDBException {
+    private void change(long bytes, Change change, Runnable beforeSync) throws DiskWriteException {
         int firstNeeded;
         lock.lock();
         lockedNanos = System.nanoTime();
@@ -266,16 +283,16 @@ public final class SegmentedLog implements AutoCloseable {
             lockedNanos = 0;
             lock.unlock();
         }
-        long covering = sync.next();
+        long covering = sync.ticket();
         beforeSync.run();
-        sync.join(covering);
+        sync.await(covering);
         if (segments.oldest().number() < firstNeeded) {
             retireBelow(firstNeeded);
         }
     }
 
     /** Returns the number of the first segment that is needed once all is durable. */
-    private int write(long bytes, Change change) throws RocksDBException {
+    private int write(long bytes, Change change) throws DiskWriteException {
         try {
             if (segments.newest().end() + bytes + RecordHeader.HEAD_BYTES > segmentBytes) {
                 startSegment();
@@ -285,13 +302,13 @@ public final class SegmentedLog implements AutoCloseable {
             return segments.firstNeeded();
         } catch (IOException | RuntimeException | Error e) {
             // Something may be written behind the end: whatever followed might make it count.
-            failure = RocksErrors.besideRocks(e, e instanceof IOException && folder.isFull());
+            failure = DiskWriteException.of(e, e instanceof IOException && folder.isFull());
             throw failure;
         }
     }
 
-    private void startSegment() throws IOException, RocksDBException {
-        sync.join(); // so only the newest segment can end in a record that is torn
+    private void startSegment() throws IOException, DiskWriteException {
+        sync.await(); // so only the newest segment can end in a record that is torn
         List<RegionLogIndex> logs =
                 regions.values().stream().filter(log -> !log.isEmpty()).toList();
         LogSegment next = folder.begin(segments.newest().number() + 1);
@@ -354,7 +371,7 @@ public final class SegmentedLog implements AutoCloseable {
     }
 
     /** To be called when all that has made them useless is durable. */
-    private void retireBelow(int firstNeeded) throws RocksDBException {
+    private void retireBelow(int firstNeeded) throws DiskWriteException {
         lock.lock();
         lockedNanos = System.nanoTime();
         try {
@@ -362,7 +379,7 @@ public final class SegmentedLog implements AutoCloseable {
                 folder.retire(segments.removeOldest());
             }
         } catch (IOException e) {
-            failure = RocksErrors.besideRocks(e, folder.isFull());
+            failure = DiskWriteException.of(e, folder.isFull());
             throw failure;
         } finally {
             lockedNanos = 0;
@@ -370,7 +387,7 @@ public final class SegmentedLog implements AutoCloseable {
         }
     }
 
-    private void syncNewest() throws RocksDBException {
+    private void syncNewest() throws DiskWriteException {
         LogSegment segment = segments.newest(); // older ones were synced before it was begun
         try {
             if (segment.sync()) {
@@ -378,7 +395,7 @@ public final class SegmentedLog implements AutoCloseable {
                 markSynced(segment);
             }
         } catch (IOException e) {
-            throw RocksErrors.besideRocks(e, folder.isFull());
+            throw DiskWriteException.of(e, folder.isFull());
         }
     }
 
@@ -401,16 +418,13 @@ public final class SegmentedLog implements AutoCloseable {
         }
     }
 
-    /** For how long the disk has been busy with a change or a sync; 0: it is not. Never blocks. */
+    @Override
     public long busyNanos() {
         long since = lockedNanos;
-        return Math.max(sync.underWayNanos(), since == 0 ? 0 : System.nanoTime() - since);
+        return Math.max(sync.runningNanos(), since == 0 ? 0 : System.nanoTime() - since);
     }
 
-    /**
-     * How far the log is surely durable: grows with each change, and is never less again, whatever
-     * crashes, as long as the disk keeps what it has synced.
-     */
+    @Override
     public long durablePosition() {
         return durablePosition;
     }
@@ -433,9 +447,9 @@ public final class SegmentedLog implements AutoCloseable {
             if (closed) {
                 return;
             }
-            sync.join(); // so that who has written and not synced yet has nothing left to do
+            sync.await(); // so that who has written and not synced yet has nothing left to do
             segments.newest().file().sync(); // the note that all is durable
-        } catch (IOException | RocksDBException e) {
+        } catch (IOException | DiskWriteException e) {
             LOG.warn("the log in {} was not closed properly: {}", folder.path(), e.getMessage());
         } finally {
             if (!closed) {

@@ -1,4 +1,4 @@
-package io.flaredb.storage.raftlog;
+package io.flaredb.storage.raftlog.segment;
 
 import java.util.Arrays;
 import org.jspecify.annotations.Nullable;

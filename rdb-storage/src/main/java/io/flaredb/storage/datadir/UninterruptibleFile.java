@@ -1,4 +1,4 @@
-package io.flaredb.storage.raftlog;
+package io.flaredb.storage.datadir;
 
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -17,7 +17,7 @@ import java.util.Set;
  *
  * <p>Thread-safe.
  */
-final class UninterruptibleFile implements AutoCloseable {
+public final class UninterruptibleFile implements AutoCloseable {
     private final Path path;
     private final Set<StandardOpenOption> mode;
     private volatile FileChannel channel; // changed under this
@@ -36,7 +36,7 @@ final class UninterruptibleFile implements AutoCloseable {
     }
 
     /** For reading and writing; created if there is none. */
-    static UninterruptibleFile open(Path path) throws IOException {
+    public static UninterruptibleFile open(Path path) throws IOException {
         return new UninterruptibleFile(
                 path,
                 Set.of(
@@ -46,12 +46,12 @@ final class UninterruptibleFile implements AutoCloseable {
     }
 
     /** For reading only; also a folder, to sync the names in it. */
-    static UninterruptibleFile openReadOnly(Path path) throws IOException {
+    public static UninterruptibleFile openReadOnly(Path path) throws IOException {
         return new UninterruptibleFile(path, Set.of(StandardOpenOption.READ));
     }
 
     /** Writes all that remains in {@code from}. */
-    void write(ByteBuffer from, long offset) throws IOException {
+    public void write(ByteBuffer from, long offset) throws IOException {
         int start = from.position();
         run(file -> {
             from.position(start);
@@ -62,7 +62,7 @@ final class UninterruptibleFile implements AutoCloseable {
     }
 
     /** Fills {@code into}, or as much of it as the file has. */
-    void read(ByteBuffer into, long offset) throws IOException {
+    public void read(ByteBuffer into, long offset) throws IOException {
         int start = into.position();
         run(file -> {
             into.position(start);
@@ -74,7 +74,7 @@ final class UninterruptibleFile implements AutoCloseable {
     }
 
     /** Makes durable what was written, and the file's length. */
-    void sync() throws IOException {
+    public void sync() throws IOException {
         run(file -> file.force(false));
     }
 

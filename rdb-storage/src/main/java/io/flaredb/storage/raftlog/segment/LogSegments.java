@@ -1,9 +1,9 @@
-package io.flaredb.storage.raftlog;
+package io.flaredb.storage.raftlog.segment;
 
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.StorageException;
-import io.flaredb.storage.raftlog.OffsetIndex.Place;
+import io.flaredb.storage.raftlog.segment.OffsetIndex.Place;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;

@@ -1,4 +1,4 @@
-package io.flaredb.storage.datadir;
+package io.flaredb.storage.rocks;
 
 import io.flaredb.storage.DataCorruptionException;
 import java.io.IOException;

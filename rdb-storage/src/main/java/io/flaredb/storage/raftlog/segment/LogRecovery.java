@@ -1,8 +1,9 @@
-package io.flaredb.storage.raftlog;
+package io.flaredb.storage.raftlog.segment;
 
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.raftlog.RecordHeader.Kind;
+import io.flaredb.storage.raftlog.HardState;
+import io.flaredb.storage.raftlog.segment.RecordHeader.Kind;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;

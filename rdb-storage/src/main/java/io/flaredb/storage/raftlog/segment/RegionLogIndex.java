@@ -1,8 +1,9 @@
-package io.flaredb.storage.raftlog;
+package io.flaredb.storage.raftlog.segment;
 
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.raftlog.OffsetIndex.Place;
-import io.flaredb.storage.raftlog.OffsetIndex.Visitor;
+import io.flaredb.storage.raftlog.HardState;
+import io.flaredb.storage.raftlog.segment.OffsetIndex.Place;
+import io.flaredb.storage.raftlog.segment.OffsetIndex.Visitor;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;

@@ -1,5 +1,6 @@
-package io.flaredb.storage.raftlog;
+package io.flaredb.storage.raftlog.segment;
 
+import io.flaredb.storage.datadir.UninterruptibleFile;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 

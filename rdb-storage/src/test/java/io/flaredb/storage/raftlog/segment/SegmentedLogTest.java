@@ -1,12 +1,14 @@
-package io.flaredb.storage.raftlog;
+package io.flaredb.storage.raftlog.segment;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DirectoryCopy;
+import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.raftlog.RecordHeader.Kind;
+import io.flaredb.storage.raftlog.RaftLog;
+import io.flaredb.storage.raftlog.segment.RecordHeader.Kind;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -24,7 +26,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.rocksdb.RocksDBException;
 
 class SegmentedLogTest {
     private static final int SEGMENT_BYTES = 4_096;
@@ -75,7 +76,7 @@ class SegmentedLogTest {
     }
 
     /** Each by itself. */
-    private void append(RegionId region, long from, long to) throws RocksDBException {
+    private void append(RegionId region, long from, long to) throws DiskWriteException {
         for (long index = from; index <= to; index++) {
             log.append(log.entries(region), entries(region, index, index), () -> {});
         }
@@ -95,7 +96,7 @@ class SegmentedLogTest {
     }
 
     private List<Path> files() throws IOException {
-        try (Stream<Path> files = Files.list(dir.resolve(SegmentedLog.FOLDER))) {
+        try (Stream<Path> files = Files.list(dir.resolve(SegmentedLog.DIRECTORY))) {
             return files.sorted().toList();
         }
     }

@@ -1,8 +1,12 @@
-package io.flaredb.storage.raftlog;
+package io.flaredb.storage.raftlog.segment;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.raftlog.HardState;
+import io.flaredb.storage.raftlog.ModelLog;
+import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -13,7 +17,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.rocksdb.RocksDBException;
 
 /** Changes drawn from a seed, with restarts, kills and power losses in between. */
 class SegmentedLogModelTest {
@@ -69,12 +72,12 @@ class SegmentedLogModelTest {
 
     private void assertAll() {
         for (int region = 0; region < REGIONS; region++) {
-            models.get(region).assertIs(log, entries(region));
+            models.get(region).assertMatches(log.log(new RegionId(region + 1)));
         }
     }
 
     /** Returns what a region's log is to be afterwards. */
-    private ModelLog change(int region) throws RocksDBException {
+    private ModelLog change(int region) throws DiskWriteException {
         ModelLog next = models.get(region).copy();
         RegionLogIndex entries = entries(region);
         long length = next.last() + 1 - next.first();
@@ -82,12 +85,12 @@ class SegmentedLogModelTest {
             case 0 -> {
                 long kept = next.first() + 1 + random.nextInt((int) length + 3);
                 log.cutPrefix(entries, kept);
-                next.cutPrefix(kept);
+                next.truncatePrefix(kept);
             }
             case 1 -> {
                 long kept = next.last() - random.nextInt((int) length + 1);
                 log.cutSuffix(entries, kept);
-                next.cutSuffix(kept);
+                next.truncateSuffix(kept);
             }
             case 2 -> {
                 if (random.nextInt(10) == 0) {
@@ -124,7 +127,7 @@ class SegmentedLogModelTest {
 
     /** Of an append a part may be there, of all other changes all or nothing. */
     private void loseMachineDuringChange(int region) throws Exception {
-        Path folder = dir.resolve(SegmentedLog.FOLDER);
+        Path folder = dir.resolve(SegmentedLog.DIRECTORY);
         List<String> needed = names(folder);
         TornFiles files = new TornFiles(folder);
         ModelLog before = models.get(region);
@@ -142,7 +145,7 @@ class SegmentedLogModelTest {
             models.set(region, before);
         } else if (found.lastIndex() < after.last()) {
             assertThat(found.lastIndex()).isGreaterThanOrEqualTo(before.last());
-            after.cutSuffix(found.lastIndex());
+            after.truncateSuffix(found.lastIndex());
         }
         assertAll();
     }

@@ -1,4 +1,4 @@
-package io.flaredb.storage.engine;
+package io.flaredb.storage;
 
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assertions.fail;
@@ -15,14 +15,14 @@ import java.util.concurrent.TimeUnit;
  * A disk in memory that can be filled. Where mounting is not permitted the test is skipped, or
  * fails if strict.
  */
-final class SmallDisk implements AutoCloseable {
+public final class SmallDisk implements AutoCloseable {
     private final Path mountPoint;
 
     private SmallDisk(Path mountPoint) {
         this.mountPoint = mountPoint;
     }
 
-    static SmallDisk mount(Path mountPoint, int mebibytes) throws Exception {
+    public static SmallDisk mount(Path mountPoint, int mebibytes) throws Exception {
         Files.createDirectories(mountPoint);
         if (run("mount", "-t", "tmpfs", "-o", "size=" + mebibytes + "m", "tmpfs", mountPoint)
                 != 0) {
@@ -35,12 +35,12 @@ final class SmallDisk implements AutoCloseable {
         return new SmallDisk(mountPoint);
     }
 
-    Path path() {
+    public Path path() {
         return mountPoint;
     }
 
     /** Leaves about so many bytes free: others may be writing at the same time. */
-    void fillUpTo(long freeBytes) throws IOException {
+    public void fillUpTo(long freeBytes) throws IOException {
         byte[] chunk = new byte[16 * 1024];
         try (OutputStream ballast =
                 Files.newOutputStream(Files.createTempFile(mountPoint, "ballast", ""))) {
@@ -55,7 +55,7 @@ final class SmallDisk implements AutoCloseable {
     }
 
     /** Takes away what filled it. */
-    void makeRoom() throws IOException {
+    public void makeRoom() throws IOException {
         try (var ballast = Files.newDirectoryStream(mountPoint, "ballast*")) {
             for (Path file : ballast) {
                 Files.delete(file);

@@ -1,4 +1,4 @@
-package io.flaredb.storage.raftlog;
+package io.flaredb.storage.raftlog.segment;
 
 import java.io.IOException;
 import java.nio.ByteBuffer;

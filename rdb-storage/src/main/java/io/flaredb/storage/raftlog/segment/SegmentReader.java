@@ -1,7 +1,8 @@
-package io.flaredb.storage.raftlog;
+package io.flaredb.storage.raftlog.segment;
 
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.datadir.UninterruptibleFile;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.ByteBuffer;

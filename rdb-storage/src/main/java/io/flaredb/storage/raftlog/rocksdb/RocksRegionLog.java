@@ -1,0 +1,247 @@
+package io.flaredb.storage.raftlog.rocksdb;
+
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.DiskWriteException;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.raftlog.HardState;
+import io.flaredb.storage.raftlog.RaftLog;
+import io.flaredb.storage.raftlog.RegionLog;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.LongPredicate;
+import org.jspecify.annotations.Nullable;
+import org.rocksdb.ReadOptions;
+import org.rocksdb.RocksDB;
+import org.rocksdb.RocksDBException;
+import org.rocksdb.RocksIterator;
+import org.rocksdb.Slice;
+import org.rocksdb.WriteBatch;
+
+/**
+ * One region's log in a {@link RocksLogStore}. Each operation is a single atomic write batch, and
+ * each truncation is a single range deletion. {@link LogKeys} shows the layout.
+ */
+final class RocksRegionLog implements RegionLog {
+    private final RocksLogStore store;
+    private final RegionId region;
+
+    private volatile Bounds bounds;
+    private volatile HardState hardState;
+
+    /** The in-memory summary of the region's entries. */
+    private record Bounds(
+            long first, long last, List<Long> configurations, boolean hasRetainedEntries) {}
+
+    RocksRegionLog(RocksLogStore store, RegionId region) {
+        this.store = store;
+        this.region = region;
+        this.bounds = store.read(this::loadBounds);
+        this.hardState = store.read(this::loadHardState);
+    }
+
+    @Override
+    public long firstIndex() {
+        return bounds.first();
+    }
+
+    @Override
+    public long lastIndex() {
+        return bounds.last();
+    }
+
+    @Override
+    public List<Long> configurations() {
+        return bounds.configurations();
+    }
+
+    @Override
+    public HardState hardState() {
+        return hardState;
+    }
+
+    @Override
+    public boolean hasRetainedEntries() {
+        return bounds.hasRetainedEntries();
+    }
+
+    @Override
+    public byte @Nullable [] read(long index) {
+        return store.<byte @Nullable []>read(
+                rocks -> rocks.get(store.entries(), LogKeys.entry(region, index)));
+    }
+
+    @Override
+    public void append(List<RaftLog.Entry> entries, Runnable beforeSync) throws DiskWriteException {
+        Bounds old = bounds;
+        List<Long> configurations = old.configurations();
+        for (int i = 0; i < entries.size(); i++) {
+            if (entries.get(i).configuration()) {
+                configurations = new ArrayList<>(configurations);
+                configurations.add(old.last() + 1 + i);
+            }
+        }
+        update(
+                new Bounds(
+                        old.first(),
+                        old.last() + entries.size(),
+                        List.copyOf(configurations),
+                        old.hasRetainedEntries()),
+                batch -> {
+                    long index = old.last();
+                    for (RaftLog.Entry entry : entries) {
+                        batch.put(store.entries(), LogKeys.entry(region, ++index), entry.bytes());
+                    }
+                },
+                beforeSync);
+    }
+
+    @Override
+    public void truncatePrefix(long firstKept) throws DiskWriteException {
+        Bounds old = bounds;
+        boolean dropsEntries = firstKept != old.first() && old.last() + 1 != old.first();
+        delete(
+                LogKeys.entry(region, 0),
+                LogKeys.entry(region, old.first()),
+                new Bounds(
+                        firstKept,
+                        maxUnsigned(old.last(), firstKept - 1),
+                        configurationsWhere(index -> Long.compareUnsigned(index, firstKept) >= 0),
+                        dropsEntries));
+    }
+
+    @Override
+    public void truncateSuffix(long lastKept) throws DiskWriteException {
+        Bounds old = bounds;
+        delete(
+                LogKeys.entry(region, lastKept + 1),
+                LogKeys.afterEntries(region),
+                new Bounds(
+                        old.first(),
+                        lastKept,
+                        configurationsWhere(index -> Long.compareUnsigned(index, lastKept) <= 0),
+                        old.hasRetainedEntries()));
+    }
+
+    @Override
+    public void reset(long next) throws DiskWriteException {
+        delete(
+                LogKeys.entry(region, 0),
+                LogKeys.afterEntries(region),
+                new Bounds(next, next - 1, List.of(), false));
+    }
+
+    @Override
+    public void save(HardState state) throws DiskWriteException {
+        store.write(batch -> putState(batch, LogKeys.hardState(region), state.encode()));
+        hardState = state;
+        store.sync();
+    }
+
+    private void delete(byte[] startInclusive, byte[] endExclusive, Bounds next)
+            throws DiskWriteException {
+        update(
+                next,
+                batch -> batch.deleteRange(store.entries(), startInclusive, endExclusive),
+                () -> {});
+        store.entriesDeleted();
+    }
+
+    /** Durably writes a change to the entries together with the bounds that result from it. */
+    private void update(Bounds next, RocksLogStore.BatchBuilder entries, Runnable beforeSync)
+            throws DiskWriteException {
+        Bounds old = bounds;
+        store.write(batch -> {
+            entries.addTo(batch);
+            if (next.first() != old.first()) {
+                List<Long> first = next.first() == 1 ? List.of() : List.of(next.first());
+                putState(batch, LogKeys.firstIndex(region), encode(first));
+            }
+            if (!next.configurations().equals(old.configurations())) {
+                putState(batch, LogKeys.configurations(region), encode(next.configurations()));
+            }
+        });
+        bounds = next;
+        store.sync(beforeSync);
+    }
+
+    /** Stores an empty value as an absent key, so that a destroyed region leaves no keys behind. */
+    private void putState(WriteBatch batch, byte[] key, byte[] value) throws RocksDBException {
+        if (value.length == 0) {
+            batch.delete(store.state(), key);
+        } else {
+            batch.put(store.state(), key, value);
+        }
+    }
+
+    private List<Long> configurationsWhere(LongPredicate kept) {
+        return bounds.configurations().stream().filter(kept::test).toList();
+    }
+
+    private HardState loadHardState(RocksDB rocks) throws RocksDBException {
+        byte[] stored = rocks.get(store.state(), LogKeys.hardState(region));
+        if (stored == null) {
+            return HardState.NONE;
+        }
+        if (stored.length < Long.BYTES) {
+            throw invalidLength(stored);
+        }
+        return HardState.decode(ByteBuffer.wrap(stored));
+    }
+
+    private Bounds loadBounds(RocksDB rocks) throws RocksDBException {
+        List<Long> storedFirst = decode(rocks.get(store.state(), LogKeys.firstIndex(region)));
+        long first = storedFirst.isEmpty() ? 1 : storedFirst.getFirst();
+        long last = first - 1;
+        boolean retained = false;
+        try (Slice lower = new Slice(LogKeys.entry(region, 0));
+                Slice upper = new Slice(LogKeys.afterEntries(region));
+                ReadOptions options =
+                        new ReadOptions().setIterateLowerBound(lower).setIterateUpperBound(upper);
+                RocksIterator entries = rocks.newIterator(store.entries(), options)) {
+            entries.seekToFirst();
+            if (entries.isValid()) {
+                retained = Long.compareUnsigned(LogKeys.index(entries.key()), first) < 0;
+                entries.seekToLast();
+            }
+            if (entries.isValid()) {
+                last = maxUnsigned(last, LogKeys.index(entries.key()));
+            }
+            entries.status();
+        }
+        List<Long> configurations =
+                decode(rocks.get(store.state(), LogKeys.configurations(region)));
+        return new Bounds(first, last, configurations, retained);
+    }
+
+    private static byte[] encode(List<Long> indexes) {
+        ByteBuffer out = ByteBuffer.allocate(indexes.size() * Long.BYTES);
+        indexes.forEach(out::putLong);
+        return out.array();
+    }
+
+    private List<Long> decode(byte @Nullable [] stored) {
+        if (stored == null) {
+            return List.of();
+        }
+        if (stored.length % Long.BYTES != 0) {
+            throw invalidLength(stored);
+        }
+        List<Long> indexes = new ArrayList<>();
+        for (ByteBuffer in = ByteBuffer.wrap(stored); in.hasRemaining(); ) {
+            indexes.add(in.getLong());
+        }
+        return List.copyOf(indexes);
+    }
+
+    private DataCorruptionException invalidLength(byte[] stored) {
+        return new DataCorruptionException(
+                "%s is corrupt: a raft_state value of region %s has the invalid length %d"
+                        .formatted(store.path(), region, stored.length),
+                null);
+    }
+
+    private static long maxUnsigned(long a, long b) {
+        return Long.compareUnsigned(a, b) >= 0 ? a : b;
+    }
+}

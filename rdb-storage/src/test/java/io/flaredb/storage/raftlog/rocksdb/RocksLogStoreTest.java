@@ -1,0 +1,241 @@
+package io.flaredb.storage.raftlog.rocksdb;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.DirectoryCopy;
+import io.flaredb.storage.DiskWriteException;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.SmallDisk;
+import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.storage.raftlog.HardState;
+import io.flaredb.storage.raftlog.RaftLog;
+import io.flaredb.storage.raftlog.RegionLog;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Random;
+import java.util.function.Consumer;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Tests what is specific to the RocksDB engine: file corruption, disk usage and options. */
+class RocksLogStoreTest {
+    private static final StorageOptions OPTIONS = new StorageOptions(1 << 20, 0, 1 << 20);
+    private static final RegionId REGION = new RegionId(7);
+    private static final HardState VOTE = new HardState(3, "me");
+    private static final int ENTRIES = 6;
+    private static final Duration DEADLINE = Duration.ofSeconds(60);
+
+    @TempDir Path temp;
+
+    @Test
+    void detectsFlippedByteAnywhereInWal() throws Exception {
+        Path killed = writeAndKill();
+        Path wal = largest(killed, "*.log");
+        byte[] bytes = Files.readAllBytes(wal);
+
+        for (int offset = 0; offset < bytes.length; offset += 13) {
+            assertRejectsFlip(killed, wal, offset);
+        }
+        // RocksDB itself would mistake a corrupt record header for a torn tail.
+        for (int record = 0; record < bytes.length; record += 7 + length(bytes, record)) {
+            for (int offset = 4; offset < 7; offset++) {
+                assertRejectsFlip(killed, wal, record + offset);
+            }
+        }
+    }
+
+    @Test
+    void detectsFlippedByteInManifest() throws Exception {
+        Path killed = writeAndKill();
+        Path manifest = largest(killed, "MANIFEST-*");
+
+        for (int offset = 0; offset < Files.size(manifest); offset += 11) {
+            assertRejectsFlip(killed, manifest, offset);
+        }
+    }
+
+    @Test
+    void detectsFlippedByteInSstFileOnOpen() throws Exception {
+        Path killed = writeAndKill();
+        withLog(killed, log -> {}); // recovery flushes the WAL
+
+        assertRejectsFlip(killed, largest(killed, "*.sst"), 100);
+    }
+
+    @Test
+    void detectsMissingFiles() throws Exception {
+        Path killed = writeAndKill();
+        withLog(killed, log -> {});
+
+        for (String glob : List.of("*.sst", "CURRENT", "MANIFEST-*")) {
+            Path copy = temp.resolve("copy");
+            DirectoryCopy.make(killed, copy);
+            Files.delete(largest(copy, glob));
+
+            assertThatThrownBy(() -> withLog(copy, log -> {}))
+                    .as(glob)
+                    .isInstanceOf(DataCorruptionException.class);
+        }
+    }
+
+    @Test
+    void discardsTornLastRecord() throws Exception {
+        Path killed = writeAndKill();
+        Path wal = largest(killed, "*.log");
+        byte[] bytes = Files.readAllBytes(wal);
+        Files.write(wal, Arrays.copyOf(bytes, bytes.length - 20));
+
+        withLog(
+                killed,
+                log -> {
+                    assertThat(log.hardState()).isEqualTo(VOTE);
+                    assertThat(log.lastIndex()).isEqualTo(ENTRIES - 1);
+                    assertThat(log.read(ENTRIES)).isNull();
+                });
+    }
+
+    @Test
+    void appendsFromCallbackShareTheFsync() throws Exception {
+        try (DataDirectory directory = DataDirectory.lock(temp);
+                RocksLogStore store = create(directory)) {
+            RegionLog other = store.log(new RegionId(8));
+            long[] positions = new long[2];
+
+            store.log(REGION)
+                    .append(
+                            entry(10),
+                            () -> {
+                                positions[0] = store.durablePosition();
+                                append(other, 10);
+                                positions[1] = store.durablePosition();
+                            });
+
+            assertThat(positions).containsExactly(0, 2);
+        }
+    }
+
+    @Test
+    void boundsDiskUsageWhileLogIsCompacted() throws Exception {
+        try (DataDirectory directory = DataDirectory.lock(temp);
+                RocksLogStore store = create(directory)) {
+            RegionLog log = store.log(REGION);
+            for (int i = 1; i <= 400; i++) { // 40 MB in total
+                append(log, 100_000);
+                if (i % 5 == 0) {
+                    log.truncatePrefix(i);
+                }
+            }
+
+            await().atMost(DEADLINE).until(() -> sizeBytes(temp) < 15_000_000);
+        }
+    }
+
+    @Test
+    void reclaimsDeletedEntriesWithoutFurtherWritesWhenDiskIsFull() throws Exception {
+        try (SmallDisk disk = SmallDisk.mount(temp.resolve("disk"), 24);
+                DataDirectory directory = DataDirectory.lock(disk.path().resolve("data"));
+                RocksLogStore store = create(directory)) {
+            RegionLog log = store.log(REGION);
+            for (int i = 0; i < 40; i++) {
+                append(log, 100_000);
+            }
+            await().atMost(DEADLINE).until(store::hasReclaimableSpace);
+            disk.fillUpTo(3 << 20);
+
+            log.truncatePrefix(40);
+            log.truncatePrefix(40);
+
+            await().atMost(DEADLINE).until(() -> sizeBytes(directory.path()) < 1_000_000);
+            assertThat(store.hasReclaimableSpace()).isFalse();
+            assertThat(log.read(40)).hasSize(100_000);
+        }
+    }
+
+    /** RocksDB silently ignores an unknown option name. */
+    @Test
+    void appliesOptionsThatHaveNoSetter() throws Exception {
+        assertThat(Files.readString(writeAndKill().resolve("raft/LOG")))
+                .contains("track_and_verify_wals_in_manifest: 1")
+                .contains("memtable_insert_with_hint_prefix_extractor: rocksdb.FixedPrefix");
+    }
+
+    /** Returns a data directory whose vote and entries are only in the WAL. */
+    private Path writeAndKill() throws DiskWriteException {
+        Path killed = temp.resolve("killed");
+        try (DataDirectory directory = DataDirectory.lock(temp.resolve("live"));
+                RocksLogStore store = create(directory)) {
+            RegionLog log = store.log(REGION);
+            log.save(VOTE);
+            for (int i = 0; i < ENTRIES; i++) {
+                append(log, 50);
+            }
+            DirectoryCopy.make(directory.path(), killed);
+        }
+        return killed;
+    }
+
+    private void assertRejectsFlip(Path dataDirectory, Path file, int offset) throws IOException {
+        Path copy = temp.resolve("copy");
+        DirectoryCopy.make(dataDirectory, copy);
+        byte[] bytes = Files.readAllBytes(file);
+        bytes[offset] ^= (byte) 0xff;
+        Files.write(copy.resolve(dataDirectory.relativize(file)), bytes);
+
+        assertThatThrownBy(() -> withLog(copy, log -> {}))
+                .as("byte %d of %s", offset, file.getFileName())
+                .isInstanceOf(DataCorruptionException.class)
+                .hasMessageContaining(copy.toString());
+    }
+
+    private static RocksLogStore create(DataDirectory directory) {
+        RocksLogStore.create(directory, OPTIONS);
+        return RocksLogStore.open(directory, OPTIONS);
+    }
+
+    private static void withLog(Path dataDirectory, Consumer<RegionLog> action) {
+        try (DataDirectory directory = DataDirectory.lock(dataDirectory);
+                RocksLogStore store = RocksLogStore.open(directory, OPTIONS)) {
+            action.accept(store.log(REGION));
+        }
+    }
+
+    private static void append(RegionLog log, int payloadBytes) {
+        try {
+            log.append(entry(payloadBytes), () -> {});
+        } catch (DiskWriteException e) {
+            throw new AssertionError(e);
+        }
+    }
+
+    private static List<RaftLog.Entry> entry(int payloadBytes) {
+        byte[] payload = new byte[payloadBytes];
+        new Random(payloadBytes).nextBytes(payload);
+        return List.of(new RaftLog.Entry(payload, false));
+    }
+
+    private static int length(byte[] wal, int record) {
+        return Byte.toUnsignedInt(wal[record + 4]) | Byte.toUnsignedInt(wal[record + 5]) << 8;
+    }
+
+    private static Path largest(Path dataDirectory, String glob) {
+        return DataDirectory.list(dataDirectory.resolve(RocksLogStore.DIRECTORY), glob).stream()
+                .max(Comparator.comparingLong(file -> file.toFile().length()))
+                .orElseThrow();
+    }
+
+    private static long sizeBytes(Path dataDirectory) {
+        return DataDirectory.list(dataDirectory.resolve(RocksLogStore.DIRECTORY), "*.{sst,log}")
+                .stream()
+                .mapToLong(file -> file.toFile().length())
+                .sum();
+    }
+}
