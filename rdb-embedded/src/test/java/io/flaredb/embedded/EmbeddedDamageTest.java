@@ -34,7 +34,7 @@ class EmbeddedDamageTest {
         try (FlareDb db = FlareDb.openEmbedded(dir, FlareDbContract.OPTIONS)) {
             assertThatThrownBy(() -> db.raw().get(DAMAGED))
                     .isInstanceOf(CorruptionException.class)
-                    .hasMessageContaining("is damaged");
+                    .hasMessageContaining("is corrupt");
 
             assertStopped(() -> db.raw().put(WHOLE, WHOLE));
             assertStopped(() -> db.raw().get(WHOLE));
@@ -61,7 +61,7 @@ class EmbeddedDamageTest {
         assertThatThrownBy(
                         () -> FlareDb.openEmbedded(dir.resolve("killed"), FlareDbContract.OPTIONS))
                 .isInstanceOf(CorruptionException.class)
-                .hasMessageContaining("is damaged");
+                .hasMessageContaining("is corrupt");
     }
 
     private static void copy(Path from, Path to) throws IOException {

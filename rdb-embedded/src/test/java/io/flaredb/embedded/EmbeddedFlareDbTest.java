@@ -111,9 +111,9 @@ class EmbeddedFlareDbTest {
         assertThatThrownBy(() -> open(dir))
                 .isInstanceOf(RequestRejectedException.class)
                 .hasMessage(
-                        "data folder "
+                        "data directory "
                                 + dir
-                                + " is not empty and not FlareDB's: it holds thesis.tex");
+                                + " is not empty and does not belong to FlareDB: it contains thesis.tex; use an empty or new directory");
         assertThat(dir).isDirectoryNotContaining(file -> Files.isDirectory(file));
     }
 
@@ -123,7 +123,7 @@ class EmbeddedFlareDbTest {
 
         assertThatThrownBy(() -> open(file))
                 .isInstanceOf(RequestRejectedException.class)
-                .hasMessageContaining("data folder " + file);
+                .hasMessageContaining(file.toString());
     }
 
     @Test

@@ -45,7 +45,7 @@ public final class ServerCommand extends DaemonCommand {
     private HostAndPort address;
 
     @Mixin private PdOption pd;
-    @Mixin private MemoryOptions memory;
+    @Mixin private StorageFlags storageFlags;
 
     @Option(
             names = "--initial-replicas",
@@ -85,7 +85,7 @@ public final class ServerCommand extends DaemonCommand {
         StoreOptions options =
                 replication.applyTo(
                         StoreOptions.defaults()
-                                .withStorage(memory.storage())
+                                .withStorage(storageFlags.storage())
                                 .withJoinTimeout(joinTimeout)
                                 .withAllowDataLoss(allowDataLoss)
                                 .withInitialRegions(

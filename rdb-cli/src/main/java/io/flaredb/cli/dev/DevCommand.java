@@ -5,9 +5,9 @@ import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.daemon.Daemon;
 import io.flaredb.cli.daemon.DaemonCommand;
 import io.flaredb.cli.daemon.InitialRegionsOption;
-import io.flaredb.cli.daemon.MemoryOptions;
 import io.flaredb.cli.daemon.ReplicationOptions;
 import io.flaredb.cli.daemon.ServerCommand;
+import io.flaredb.cli.daemon.StorageFlags;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.pd.PlacementDriverOptions;
@@ -77,7 +77,7 @@ public final class DevCommand extends DaemonCommand {
                             + ".")
     private HostAndPort address;
 
-    @Mixin private MemoryOptions memory;
+    @Mixin private StorageFlags storageFlags;
     @Mixin private InitialRegionsOption initialRegions;
     @Mixin private ReplicationOptions replication;
 
@@ -108,7 +108,7 @@ public final class DevCommand extends DaemonCommand {
         StoreOptions options =
                 replication.applyTo(
                         StoreOptions.defaults()
-                                .withStorage(memory.storage())
+                                .withStorage(storageFlags.storage())
                                 .withAllowDataLoss(true) // no other replica could restore the data
                                 .withInitialRegions(
                                         new InitialRegions(1, initialRegions.splitKeys())));
@@ -168,7 +168,7 @@ public final class DevCommand extends DaemonCommand {
     private List<String> storeArguments() {
         List<String> arguments = new ArrayList<>();
         arguments.add("--initial-replicas=" + Math.min(nodes, MAX_REPLICAS));
-        arguments.addAll(memory.arguments());
+        arguments.addAll(storageFlags.arguments());
         arguments.addAll(initialRegions.arguments());
         arguments.addAll(replication.arguments());
         return arguments;

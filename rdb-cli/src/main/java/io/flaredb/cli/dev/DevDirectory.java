@@ -76,20 +76,20 @@ record DevDirectory(Path path) {
      * @throws CommandException if the directory is missing
      */
     void checkStoreExists(boolean pdHasStore) {
-        if (pdHasStore && !DataDirectory.isOne(onlyStore())) {
+        if (pdHasStore && !DataDirectory.isDataDirectory(onlyStore())) {
             throw unusable(
                     "has no \"store\" subdirectory, but its PD has a registered store; restore the subdirectory");
         }
     }
 
     private void checkForForeignFiles() {
-        if (DataDirectory.isOne(path)) {
+        if (DataDirectory.isDataDirectory(path)) {
             throw unusable(
                     "belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb server'");
         }
         boolean hasLayout = Files.exists(pd()) || Files.exists(onlyStore()) || stores() > 0;
         if (!hasLayout && Files.isDirectory(path)) {
-            DataDirectory.refuseForeignFiles(path);
+            DataDirectory.rejectForeignFiles(path);
         }
     }
 

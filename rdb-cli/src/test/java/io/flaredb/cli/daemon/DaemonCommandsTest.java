@@ -97,23 +97,23 @@ class DaemonCommandsTest {
         try (InProcessDaemon pd = pd("pd")) {
             String pdAddress = pd.ready("ready:");
             assertRejected(
-                    "data folder " + path("pd") + " is in use by this process",
+                    "data directory " + path("pd") + " is in use by this process",
                     "pd",
                     "--addr",
                     ANY,
                     "--data-dir",
                     path("pd"));
             assertRejected(
-                    "data folder "
+                    "data directory "
                             + foreign
-                            + " is not empty and not FlareDB's: it holds letter.txt",
+                            + " is not empty and does not belong to FlareDB: it contains letter.txt; use an empty or new directory",
                     "pd",
                     "--addr",
                     ANY,
                     "--data-dir",
                     foreign.toString());
             assertRejected(
-                    "data folder " + file + " is not a directory",
+                    "data directory " + file + " is not a directory",
                     "server",
                     "--addr",
                     ANY,
@@ -320,8 +320,9 @@ class DaemonCommandsTest {
     void devRejectsADirectoryThatItDidNotCreate() throws Exception {
         Path foreign = Files.createDirectory(directory.resolve("foreign"));
         Files.writeString(foreign.resolve("letter.txt"), "Dear Sir or Madam");
-        String holds = " is not empty and not FlareDB's: it holds letter.txt";
-        assertDevRejects("data folder " + foreign + holds, foreign);
+        String holds =
+                " is not empty and does not belong to FlareDB: it contains letter.txt; use an empty or new directory";
+        assertDevRejects("data directory " + foreign + holds, foreign);
         assertThat(foreign).isDirectoryNotContaining(file -> !file.endsWith("letter.txt"));
         try (InProcessDaemon pd = pd("pd")) {
             String standalone =

@@ -113,7 +113,7 @@ class CorruptionIT {
         if (!cluster.tryStartServer()) {
             ProcessResult failedStart = cluster.awaitServerExit();
             assertThat(failedStart.exitCode()).as(flipped + ": " + failedStart).isEqualTo(1);
-            assertThat(failedStart.errorLine()).as(flipped).contains("is damaged");
+            assertThat(failedStart.errorLine()).as(flipped).contains("is corrupt");
             return failedStart.errorLine();
         }
         try (FlareDb db = connect(cluster)) {
@@ -140,7 +140,7 @@ class CorruptionIT {
             Optional<ProcessResult> failedStart = cluster.tryStart(victim);
 
             assertThat(failedStart).as(flipped.toString()).isPresent();
-            assertThat(failedStart.orElseThrow().errorLine()).contains("is damaged");
+            assertThat(failedStart.orElseThrow().errorLine()).contains("is corrupt");
             cluster.wipe(victim);
             cluster.start(victim);
             ReplicaInspector.awaitConsistent(cluster, db, SERVERS);

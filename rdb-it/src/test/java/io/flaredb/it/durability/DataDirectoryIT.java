@@ -80,7 +80,7 @@ class DataDirectoryIT {
 
         assertThat(pd.exitCode()).as(pd.toString()).isEqualTo(1);
         assertThat(pd.stderr())
-                .contains("data folder " + data + " cannot be opened: RocksDB's native code")
+                .contains("data directory " + data + " cannot be opened: RocksDB's native code")
                 .contains("ROCKSDB_SHAREDLIB_DIR");
     }
 
@@ -208,7 +208,7 @@ class DataDirectoryIT {
             foreign.put(key, key);
         }
 
-        assertRejected(pd(directory), "data folder", directory);
+        assertRejected(pd(directory), "data directory", directory);
 
         try (RocksDB foreign = RocksDB.openReadOnly(directory.toString())) {
             assertThat(foreign.get(key)).isEqualTo(key);

@@ -76,6 +76,7 @@ final class RocksLogOptions implements AutoCloseable {
                 .setMaxBackgroundJobs(2)
                 // Write SST files back incrementally, so that they do not delay a WAL fsync.
                 .setBytesPerSync(MIB)
+                .setManifestPreallocationSize(64 * KIB)
                 .setMaxLogFileSize(MIB)
                 .setKeepLogFileNum(2)
                 .setStatsDumpPeriodSec(0);

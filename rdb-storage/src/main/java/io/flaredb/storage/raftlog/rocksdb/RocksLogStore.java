@@ -58,6 +58,10 @@ public final class RocksLogStore implements RaftLogStore {
     private static final List<String> FAMILIES = List.of("default", "raft_log", "raft_state");
     private static final long RECLAIM_INTERVAL_MILLIS = 1_000;
 
+    static {
+        RocksDB.loadLibrary();
+    }
+
     private final DataDirectory dataDirectory;
     private final Path path;
     private final RocksLogOptions options;
