@@ -1,33 +1,34 @@
 #!/usr/bin/env bash
-# Measures FlareDB and its peers (etcd, ZooKeeper, Redis, RheaKV) on this machine, one after the other
-# and again and again: the same load, the same keys, every write synced before its answer. See
-# docs/performance/peers.md.
+# Benchmarks FlareDB against etcd, ZooKeeper, Redis and RheaKV on this machine, in interleaved rounds.
+# All systems get the same workloads and keys, and sync every write before they acknowledge it.
 #
 #   scripts/bench-compare.sh [OPTION...]
 #
-#   --rounds N         turns of each system (5)
-#   --seconds N        how long each load is measured (20)
-#   --warm-up N        least seconds of load before the first is measured (20)
-#   --warm-up-limit N  most seconds of it, while Java still compiles (180, or --warm-up if that is more)
-#   --settle N         seconds that each load runs before it is measured (2)
-#   --in-flight LIST   operations under way at any time (1,64,256)
-#   --nodes N          servers of each system (1)
-#   --workloads LIST   put, get, cas, in the order given (get,put,cas)
-#   --systems LIST       which systems, in their order in odd rounds: flaredb, etcd, zookeeper, redis,
-#                      redis-merged, rheakv, bare-raft (all)
-#   --regions LIST     also FlareDB with the same keys in so many regions, say 4,16,64 (only one)
-#   --value-size N     bytes of each value (128)
-#   --keys N           raw keys, and versioned ones (100000, or as many as have 1 GiB of values)
-#   --report FOLDER    where the report and all logs go (a new one in the present folder)
-#   --data FOLDER      on the disk to use (TMPDIR, or else /var/tmp)
-#   --quick            one round of a second each with few keys, to show that everything works
-#   --no-build         takes what is built already
+# Options, with defaults in parentheses. A scenario is one workload at one concurrency level.
 #
-# etcd and Redis are taken from the PATH, or else fetched as Debian packages into
-# tools/compare/target/programs, where nothing is installed; the others come from Maven Central. A peer
-# that cannot be had is skipped by name.
+#   --rounds N         trials per system (5)
+#   --seconds N        measurement time per scenario (20)
+#   --warm-up N        minimum warm-up per trial, in seconds (20)
+#   --warm-up-limit N  maximum warm-up while the JIT compiler is busy (180, or --warm-up if larger)
+#   --settle N         unmeasured seconds before each scenario (2)
+#   --in-flight LIST   concurrency levels (1,64,256)
+#   --nodes N          servers per system (1)
+#   --workloads LIST   workloads to run, in order (get,put,cas)
+#   --systems LIST     any of flaredb, etcd, zookeeper, redis, redis-merged, rheakv and bare-raft;
+#                      even rounds reverse the order (all)
+#   --regions LIST     also measure FlareDB with these region counts, for example 4,16,64
+#   --value-size N     value size in bytes (128)
+#   --keys N           number of raw keys and of CAS keys (100000, limited to 1 GiB of values)
+#   --report DIR       directory for the report and logs (a new one in the current directory)
+#   --data DIR         directory for server data, on the disk under test (TMPDIR or /var/tmp)
+#   --quick            smoke test: one round, one second per scenario, few keys
+#   --no-build         use the existing build
 #
-# Exits 0 if everything was measured that was not skipped; 1 if not, or if all was; 2 if an option is wrong.
+# etcd and Redis are taken from PATH. If they are missing, their Debian packages are unpacked into
+# tools/compare/target/programs; nothing is installed. The other systems are Maven dependencies. A system
+# that is unavailable is skipped and listed in the report.
+#
+# Exit codes: 0 on success, 1 if a trial failed or all systems were skipped, 2 for a usage error.
 set -euo pipefail
 
 fail() {
@@ -35,7 +36,7 @@ fail() {
     exit 1
 }
 
-wrong() {
+usage_error() {
     echo "bench-compare: $*" >&2
     exit 2
 }
@@ -43,12 +44,12 @@ wrong() {
 root=$(CDPATH='' cd -P "$(dirname "$(readlink -f "$0")")/.." && pwd)
 programs=$root/tools/compare/target/programs
 build=yes
-peers=flaredb,etcd,zookeeper,redis,redis-merged,rheakv,bare-raft
+systems=flaredb,etcd,zookeeper,redis,redis-merged,rheakv,bare-raft
 data=${TMPDIR:-/var/tmp}
 options=()
 while [ $# -gt 0 ]; do
     case $1 in
-        --*=*) # as --OPTION VALUE
+        --*=*) # Rewrite to --OPTION VALUE.
             set -- "${1%%=*}" "${1#*=}" "${@:2}"
             continue
             ;;
@@ -58,58 +59,58 @@ while [ $# -gt 0 ]; do
             ;;
         --no-build) build= ;;
         --rounds | --seconds | --warm-up | --warm-up-limit | --settle | --nodes | --value-size | --keys)
-            [[ ${2-} =~ ^[0-9]+(\.[0-9]+)?$ ]] || wrong "$1 needs a number"
+            [[ ${2-} =~ ^[0-9]+(\.[0-9]+)?$ ]] || usage_error "$1 needs a number"
             options+=("$1" "$2")
             shift
             ;;
         --data)
-            [ -n "${2-}" ] || wrong "$1 needs a folder"
+            [ -n "${2-}" ] || usage_error "$1 needs a directory"
             data=$2
             shift
             ;;
         --systems | --regions | --in-flight | --workloads | --report)
-            [ -n "${2-}" ] || wrong "$1 needs a value"
-            [ "$1" != --systems ] || peers=$2
+            [ -n "${2-}" ] || usage_error "$1 needs a value"
+            [ "$1" != --systems ] || systems=$2
             options+=("$1" "$2")
             shift
             ;;
         --quick) options+=("$1") ;;
-        *) wrong "unknown option $1; see --help" ;;
+        *) usage_error "unknown option $1; see --help" ;;
     esac
     shift
 done
 
-# Unpacks Debian packages $2... into the folder of programs, under $1. Fails if it cannot.
+# Downloads the Debian packages $2... and unpacks them into $programs/$1. Returns non-zero on failure.
 unpack() {
-    local folder=$programs/$1
+    local directory=$programs/$1
     shift
-    [ ! -e "$folder/complete" ] || return 0
+    [ ! -e "$directory/complete" ] || return 0
     command -v apt-get >/dev/null && command -v dpkg >/dev/null || return 1
     echo "bench-compare: fetching $*" >&2
-    rm -rf "$folder"
-    mkdir -p "$folder/packages"
-    # Its complaint that it works as root where its own user may not is none.
-    (cd "$folder/packages" && apt-get download -q "$@") >"$folder/apt.log" 2>&1 || {
-        tail -n 3 "$folder/apt.log" >&2
+    rm -rf "$directory"
+    mkdir -p "$directory/packages"
+    # Hide the output on success: apt-get prints a harmless warning about downloading as root.
+    (cd "$directory/packages" && apt-get download -q "$@") >"$directory/apt.log" 2>&1 || {
+        tail -n 3 "$directory/apt.log" >&2
         return 1
     }
     local package
-    for package in "$folder"/packages/*.deb; do
-        dpkg -x "$package" "$folder" || return 1
+    for package in "$directory"/packages/*.deb; do
+        dpkg -x "$package" "$directory" || return 1
     done
-    touch "$folder/complete"
+    touch "$directory/complete"
 }
 
-# Whether one of these peers is to be measured.
-wanted() {
+# Succeeds if any of the given systems was selected.
+selected() {
     local name
     for name in "$@"; do
-        [[ ,$peers, != *,$name,* ]] || return 0
+        [[ ,$systems, != *,$name,* ]] || return 0
     done
     return 1
 }
 
-# Prints the path of a program, if it is there or can be fetched.
+# Each of the next two functions prints its program's path, downloading the program if necessary.
 etcd_program() {
     command -v etcd && return
     unpack etcd etcd-server && echo "$programs/etcd/usr/bin/etcd"
@@ -118,7 +119,7 @@ etcd_program() {
 redis_program() {
     command -v redis-server && return
     unpack redis redis-server redis-tools libatomic1 libjemalloc2 liblzf1 || return
-    # Finds its libraries beside it, and becomes Redis, so that ending it ends Redis.
+    # The wrapper sets LD_LIBRARY_PATH and uses exec, so that signals reach Redis itself.
     local start=$programs/redis/start libraries
     libraries=$(dirname "$(find "$programs/redis/usr/lib" -name 'libjemalloc.so*' | head -n 1)")
     printf '#!/bin/sh\nLD_LIBRARY_PATH="%s" exec "%s" "$@"\n' \
@@ -130,28 +131,28 @@ redis_program() {
 . "$root/scripts/java.sh"
 find_java || exit 1
 
-# Builds modules $1 and what they need.
+# Builds the modules in $1 and their dependencies.
 build() (
     maven "$root" -Pcompare -Dmaven.test.skip=true -pl "$1" -am package >&2
 )
 
-# Maven ends with an exit code of its own, after which the script would go on.
+# Maven handles signals itself, so without these traps the script would continue after Ctrl-C.
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 if [ -n "$build" ]; then
     build rdb-cli,tools/compare || fail "the build failed, see above"
-    # What was built before may be of another commit.
+    # Report the commit only after a build, because an existing build may be from another commit.
     ! commit=$(git -C "$root" describe --always --dirty 2>/dev/null) || options+=(--commit "$commit")
-    if wanted rheakv && ! build tools/compare-rheakv; then
-        rm -f "$root"/tools/compare-rheakv/target/*.jar # skipped by name
+    if selected rheakv && ! build tools/compare-rheakv; then
+        rm -f "$root"/tools/compare-rheakv/target/*.jar # The report will list it as skipped.
     fi
 fi
-[ -f "$root/tools/compare/target/rdb-compare.jar" ] || fail "rdb-compare is not built"
+[ -f "$root/tools/compare/target/rdb-compare.jar" ] || fail "tools/compare is not built; run without --no-build"
 
-if wanted etcd && etcd=$(etcd_program); then
+if selected etcd && etcd=$(etcd_program); then
     options+=(--etcd "$etcd")
 fi
-if wanted redis redis-merged && redis=$(redis_program); then
+if selected redis redis-merged && redis=$(redis_program); then
     options+=(--redis "$redis")
 fi
 

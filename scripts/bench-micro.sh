@@ -1,19 +1,20 @@
 #!/usr/bin/env bash
-# Runs the JMH benchmarks of single parts: the storage engine's swaps, puts and gets against a plain
-# RocksDB's, timestamps, and the encoding of commands. See docs/performance/benchmarks.md.
+# Runs the JMH microbenchmarks: CAS, put and get on the storage engine and on plain RocksDB, timestamp
+# allocation, and command encoding.
 #
 #   scripts/bench-micro.sh [JMH OPTIONS] [REGEXP...]
 #
-# All of them take about three minutes. For example:
+# A full run takes about three minutes. Examples:
 #
 #   scripts/bench-micro.sh 'StorageBench|RocksDbBench'        storage only
-#   scripts/bench-micro.sh -prof gc EncodingBench             with allocation per operation
-#   scripts/bench-micro.sh -wi 1 -i 1 -r 1 -w 1               quickly, to see that they work
-#   scripts/bench-micro.sh -rf json -rff micro.json           results as JSON, too
+#   scripts/bench-micro.sh -prof gc EncodingBench             also report allocation per operation
+#   scripts/bench-micro.sh -wi 1 -i 1 -r 1 -w 1               smoke test
+#   scripts/bench-micro.sh -rf json -rff micro.json           also write the results as JSON
 #
-# Data goes below the folder that TMPDIR names, /var/tmp otherwise: a tmpfs there measures no disk,
-# which is what these want; it is deleted at the end, also at Ctrl-C. Takes JMH's exit code; exits 2 without
-# a Java 25.
+# Data is written under TMPDIR (default: /var/tmp) and deleted on exit, including after Ctrl-C. These
+# benchmarks do not measure the disk, so a tmpfs is suitable.
+#
+# Exits with JMH's exit code, or with 2 if Java 25 is not found.
 set -euo pipefail
 
 case ${1-} in
@@ -33,9 +34,9 @@ cd "$here"
 
 data=$(mktemp -d "${TMPDIR:-/var/tmp}/flaredb-micro-XXXXXX")
 jmh=
-# JMH's benchmarks are processes of their own, which only a signal to all of the group ends with it.
+# JMH forks a JVM for each benchmark, so signal the whole process group.
 cleanup() {
-    trap '' INT TERM HUP # a second Ctrl-C must not end it half done
+    trap '' INT TERM HUP # A second Ctrl-C must not interrupt the cleanup.
     if [ -n "$jmh" ]; then
         kill -- "-$jmh" 2>/dev/null || true
         while kill -0 -- "-$jmh" 2>/dev/null; do
@@ -47,7 +48,7 @@ cleanup() {
 trap cleanup EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
-set -m # in a group of its own
+set -m # Start JMH in its own process group.
 "$java_home/bin/java" --enable-native-access=ALL-UNNAMED \
     --sun-misc-unsafe-memory-access=allow -Djava.io.tmpdir="$data" \
     -cp "$root/tools/bench/target/test-classes:$root/tools/bench/target/classes:$(cat "$root/tools/bench/target/classpath")" \

@@ -1,28 +1,35 @@
 #!/usr/bin/env bash
-# Runs YCSB 0.17.0's workloads against FlareDB: loads the records, then runs each workload, for the raw
-# key space and for compare-and-swap. See docs/performance/benchmarks.md.
+# Runs the YCSB 0.17.0 core workloads against FlareDB's raw keys and CAS keys. The records are loaded
+# before each workload.
 #
 #   scripts/ycsb.sh [--pd HOST:PORT] [--binding raw,cas] [--workload a,b,..] [--records N]
-#                   [--operations N] [--threads N] [--out FOLDER] [--no-build]
+#                   [--operations N] [--threads N] [--out DIR] [--no-build]
 #
-#   --pd H:P         the cluster; without it, `flaredb dev` is started on free ports with data in a
-#                    folder of TMPDIR, or else /var/tmp, and ended
+# Options, with defaults in parentheses:
+#
+#   --pd HOST:PORT   the cluster's placement driver (a temporary `flaredb dev` cluster with its data
+#                    under TMPDIR or /var/tmp)
 #   --binding LIST   raw, cas (both)
-#   --workload LIST  a to f (all): see WORKLOADS below
-#   --records N      records of ten fields of 100 bytes (10000)
-#   --operations N   of each workload (20000)
-#   --threads N      clients, each with one operation under way (32)
-#   --out FOLDER     where the whole output of each run goes (ycsb-DATE)
-#   --no-build       takes what is built already
+#   --workload LIST  a to f (all)
+#   --records N      number of records, each with ten 100-byte fields (10000)
+#   --operations N   operations per workload (20000)
+#   --threads N      client threads, each with one operation in flight (32)
+#   --out DIR        directory for the full output of each run (ycsb-DATE)
+#   --no-build       use the existing build
 #
-# WORKLOADS, the usual ones: a 50% reads, 50% updates; b 95% reads, 5% updates; c reads; d 95% reads of
-# the latest, 5% inserts; e 95% scans of up to 100, 5% inserts; f 50% reads, 50% read-modify-writes.
+# Workloads:
 #
-# Prints a table: operations per second, p99 of reads and of writes (or scans) in microseconds, and how many
-# operations failed or were never begun. Exits 0 if all operations succeeded; 1 if some did not, if the
-# records could not be loaded, or nobody answers for 30 s, which end it at once; 2 if an option is wrong.
+#   a  50% reads, 50% updates     d  95% reads of recent records, 5% inserts
+#   b  95% reads, 5% updates      e  95% scans of up to 100 records, 5% inserts
+#   c  100% reads                 f  50% reads, 50% read-modify-writes
+#
+# Prints a table with the throughput, the p99 latency of reads (or scans) and of writes in microseconds,
+# and the number of operations that failed or never started. The script stops immediately if the records
+# cannot be loaded or the cluster is unavailable for 30 s.
+#
+# Exit codes: 0 if all operations succeeded, 1 on any failure, 2 for a usage error.
 set -euo pipefail
-export LC_ALL=C.UTF-8 # whose numbers have points
+export LC_ALL=C.UTF-8 # Use a decimal point in numbers.
 
 pd='' bindings=raw,cas workloads=a,b,c,d,e,f records=10000 operations=20000 threads=32
 out=ycsb-$(date +%Y%m%d-%H%M%S) build=yes
@@ -32,18 +39,18 @@ fail() {
     exit 1
 }
 
-wrong() {
+usage_error() {
     echo "ycsb: $*" >&2
     exit 2
 }
 
-# Checks that $1's value $2 is a list of names out of the others.
+# Checks that the value $2 of option $1 is a comma-separated list of the names $3...
 check_list() {
     local option=$1 list=$2 name
     shift 2
-    [ -n "${list//,/}" ] || wrong "$option needs names with commas between them: $*"
+    [ -n "${list//,/}" ] || usage_error "$option needs a comma-separated list of: $*"
     for name in ${list//,/ }; do
-        [[ " $* " == *" $name "* ]] || wrong "$option: '$name' is not one of $*"
+        [[ " $* " == *" $name "* ]] || usage_error "$option: '$name' is not one of $*"
     done
 }
 
@@ -59,7 +66,7 @@ while [ $# -gt 0 ]; do
             continue
             ;;
         --pd)
-            [[ ${2-} =~ ^.+:[0-9]+$ ]] || wrong "--pd needs HOST:PORT"
+            [[ ${2-} =~ ^.+:[0-9]+$ ]] || usage_error "--pd needs HOST:PORT"
             pd=$2
             ;;
         --binding)
@@ -71,14 +78,14 @@ while [ $# -gt 0 ]; do
             workloads=$2
             ;;
         --records | --operations | --threads)
-            [[ ${2-} =~ ^[1-9][0-9]*$ ]] || wrong "$1 needs a number, 1 or more"
+            [[ ${2-} =~ ^[1-9][0-9]*$ ]] || usage_error "$1 needs a positive integer"
             declare "${1#--}=$2"
             ;;
         --out)
-            [ -n "${2-}" ] || wrong "--out needs a folder"
+            [ -n "${2-}" ] || usage_error "--out needs a directory"
             out=$2
             ;;
-        *) wrong "unknown option $1; see --help" ;;
+        *) usage_error "unknown option $1; see --help" ;;
     esac
     shift 2
 done
@@ -90,13 +97,13 @@ find_java || exit 2
 if [ -n "$build" ]; then
     (maven . -pl tools/bench,rdb-cli -am package -DskipTests)
 fi
-[ -f tools/bench/target/classpath ] || fail "rdb-bench is not built"
+[ -f tools/bench/target/classpath ] || fail "tools/bench is not built; run without --no-build"
 classpath=tools/bench/target/classes:$(cat tools/bench/target/classpath)
 mkdir -p "$out"
 
 dev='' load='' data=''
 cleanup() {
-    trap '' INT TERM HUP # a second Ctrl-C must not end it half done
+    trap '' INT TERM HUP # A second Ctrl-C must not interrupt the cleanup.
     local process
     for process in $load $dev; do
         kill "$process" 2>/dev/null && wait "$process" || true
@@ -110,9 +117,9 @@ trap 'exit 143' TERM HUP
 if [ -z "$pd" ]; then
     data=$(mktemp -d "${TMPDIR:-/var/tmp}/flaredb-ycsb-XXXXXX")
     case $(stat -f -c %T "$data" 2>/dev/null) in
-        tmpfs | ramfs) echo "ycsb: $data is in memory, where syncs cost nothing: set TMPDIR to a disk's folder" >&2 ;;
+        tmpfs | ramfs) echo "ycsb: $data is in memory, where syncs cost nothing: set TMPDIR to a directory on a disk" >&2 ;;
     esac
-    : >"$data/dev.out" # it is read below, maybe before the process in the background has made it
+    : >"$data/dev.out" # The loop below may read it before the background process creates it.
     bin/flaredb dev --data-dir "$data/dev" --pd-addr 127.0.0.1:0 --addr 127.0.0.1:0 \
         >"$data/dev.out" 2>"$out/dev.log" &
     dev=$!
@@ -123,8 +130,8 @@ if [ -z "$pd" ]; then
     done
     [ -n "$pd" ] || fail "flaredb dev did not start, see $out/dev.log"
 fi
-# Else each of YCSB's threads would find out by itself, which takes as long as its timeout.
-bin/flaredb --pd "$pd" status >"$out/status" || fail "no cluster answers at $pd"
+# Fail fast; otherwise each YCSB thread would wait for its own timeout.
+bin/flaredb --pd "$pd" status >"$out/status" || fail "cannot reach the cluster at $pd"
 
 # Prints the properties of workload $1.
 properties() {
@@ -143,8 +150,8 @@ properties() {
     esac
 }
 
-# Runs YCSB: phase $1 (-load or -t), binding $2, workload $3; the output goes to file $4. Beside the
-# script, which else could not end it.
+# Runs YCSB phase $1 (-load or -t) with binding $2 and workload $3, and writes the output to file $4.
+# It runs in the background so that the script's signal handlers can stop it.
 ycsb() {
     properties "$3" >"$out/workload$3"
     "$java_home/bin/java" --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow \
@@ -167,8 +174,8 @@ metric() {
     sed -n "s/^\[$1\], $2, //p" "$3" | head -n 1
 }
 
-# Prints how many operations succeeded by file $1. YCSB itself is content if there were none. What it calls
-# a read-modify-write is a read and an update as well.
+# Prints the number of successful operations in file $1. YCSB exits with 0 even if there were none. It
+# counts a read-modify-write as both a read and an update, so those are subtracted once.
 succeeded() {
     sed -n -e 's/^\[[A-Z-]*\], Return=OK, //p' -e 's/^\[READ-MODIFY-WRITE\], Operations, /-/p' "$1" |
         awk '{ n += $1 } END { print n + 0 }'
@@ -179,7 +186,7 @@ round=0
 printf '%-8s %-8s %12s %14s %14s %8s\n' BINDING WORKLOAD 'PER SECOND' 'READ P99 US' 'WRITE P99 US' FAILED
 for binding in ${bindings//,/ }; do
     for workload in ${workloads//,/ }; do
-        # D and E insert: each workload gets its own table.
+        # Workloads d and e insert records, so each workload gets its own table.
         round=$((round + 1))
         file=$out/$binding-$workload.load
         ycsb -load "$binding" "$workload" "$file"

@@ -134,7 +134,8 @@ final class BenchRunCommand extends ClientCommand {
                     spec.commandLine(), "--json and --plot are the same file: " + json);
         }
         int maxInFlight = load.maxInFlight();
-        int keyCount = keys == null ? DataSet.usualKeys(load.valueBytes(), maxInFlight) : keys;
+        int keyCount =
+                keys == null ? DataSet.defaultKeyCount(load.valueBytes(), maxInFlight) : keys;
         if (maxInFlight > keyCount) {
             throw new ParameterException(
                     spec.commandLine(),

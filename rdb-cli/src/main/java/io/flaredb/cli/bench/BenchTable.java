@@ -40,8 +40,8 @@ final class BenchTable {
             row.add(Integer.toString(result.options().inFlight()));
             row.add(whole(result.perSecond()));
             if (several) {
-                row.add(whole(summary.least()));
-                row.add(whole(summary.most()));
+                row.add(whole(summary.minPerSecond()));
+                row.add(whole(summary.maxPerSecond()));
             }
             row.add(millis(result.latencies().p50()));
             row.add(millis(result.latencies().p90()));

@@ -154,7 +154,7 @@ class BenchIT {
 
         assertThat(baselines.exitCode()).as(baselines.toString()).isZero();
         assertThat(baselines.stdout())
-                .contains("RocksDB, one sync")
+                .contains("RocksDB group commit")
                 .contains("gRPC unary echo")
                 .contains("cas ")
                 .contains("tso ")

@@ -67,7 +67,7 @@ class BenchScriptsIT {
                         directory.resolve("ycsb").toString());
 
         assertThat(ycsb.exitCode()).as(ycsb.toString()).isEqualTo(1);
-        assertThat(ycsb.stderr()).endsWith("ycsb: no cluster answers at 127.0.0.1:1");
+        assertThat(ycsb.stderr()).endsWith("ycsb: cannot reach the cluster at 127.0.0.1:1");
         assertThat(ycsb.stdout()).isEmpty();
     }
 

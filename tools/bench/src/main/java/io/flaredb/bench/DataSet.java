@@ -6,17 +6,17 @@ import java.util.List;
 import java.util.stream.IntStream;
 
 /**
- * The keys and values of a load.
+ * Describes the keys and values that a benchmark uses.
  *
- * @param keys how many raw and how many versioned keys there are, at least 1; operations pick them
- *     at random, evenly
- * @param contendedKeys how many keys {@link Workload#CAS_CONTENDED} has, at least 1
- * @param valueBytes size of each value, 1 to 4 MiB
- * @param seed of the random picks
+ * @param keys the number of raw keys, and also of CAS keys; at least 1. Operations choose keys
+ *     uniformly at random
+ * @param contendedKeys the number of keys for {@link Workload#CAS_CONTENDED}; at least 1
+ * @param valueBytes the size of each value, 1 byte to 4 MiB
+ * @param seed the seed for key choices and values
  */
 public record DataSet(int keys, int contendedKeys, int valueBytes, long seed) {
-    private static final int USUAL_KEYS = 100_000;
-    private static final int USUAL_BYTES = 1 << 30;
+    private static final int DEFAULT_KEYS = 100_000;
+    private static final int MAX_DEFAULT_BYTES = 1 << 30;
     private static final byte[] KEY = "bench-0000000000".getBytes(StandardCharsets.US_ASCII);
     private static final byte[] CONTENDED_KEY =
             "contended-000000".getBytes(StandardCharsets.US_ASCII);
@@ -24,34 +24,36 @@ public record DataSet(int keys, int contendedKeys, int valueBytes, long seed) {
     public DataSet {
         if (keys < 1 || contendedKeys < 1 || valueBytes < 1) {
             throw new IllegalArgumentException(
-                    "keys, contended keys and value size are %d, %d and %d: allowed are 1 and more"
+                    ("key count is %d, contended key count is %d and value size is %d;"
+                                    + " each must be at least 1")
                             .formatted(keys, contendedKeys, valueBytes));
         }
     }
 
     /**
-     * How many keys there are where nobody says: 100,000, and of large values no more than 1 GiB,
-     * which would else fill disks before anything is measured.
+     * Returns the default key count: 100,000, reduced for large values so that the data stays
+     * within 1 GiB. Otherwise preloading could fill the disk.
      *
-     * @param mostInFlight each operation under way has a key of its own
+     * @param maxInFlight a lower bound on the result, because each in-flight operation needs its
+     *     own key
      */
-    public static int usualKeys(int valueBytes, int mostInFlight) {
+    public static int defaultKeyCount(int valueBytes, int maxInFlight) {
         if (valueBytes < 1) {
-            throw new IllegalArgumentException("value size is " + valueBytes + ": 1 and more");
+            throw new IllegalArgumentException(
+                    "value size is " + valueBytes + "; it must be at least 1");
         }
-        return Math.max(Math.min(USUAL_KEYS, USUAL_BYTES / valueBytes), mostInFlight);
+        return Math.max(Math.min(DEFAULT_KEYS, MAX_DEFAULT_BYTES / valueBytes), maxInFlight);
     }
 
     /**
-     * Where to cut the key space so that each region gets the same share of a load. Ascending, and
-     * ASCII.
+     * Returns ascending ASCII split keys that give each region an equal share of the keys.
      *
-     * @param regions 1 to {@code keys}
+     * @param regions the number of regions, 1 to {@code keys}
      */
     public static List<Bytes> splitKeys(int keys, int regions) {
         if (regions < 1 || regions > keys) {
             throw new IllegalArgumentException(
-                    "regions is %d: allowed are 1 to %d, one for each key"
+                    "region count is %d; it must be between 1 and the key count, %d"
                             .formatted(regions, keys));
         }
         return IntStream.range(1, regions)

@@ -14,7 +14,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 
-/** FlareDB through its client, as any program would use it. */
+/** A benchmark target that accesses FlareDB through the public client API. */
 public final class FlareDbTarget implements Target {
     private final FlareDb db;
     private final AsyncRawKv raw;
@@ -23,7 +23,9 @@ public final class FlareDbTarget implements Target {
     private final AsyncTso tso;
 
     /**
-     * @param db closed with this
+     * Creates a target.
+     *
+     * @param db the client; closing the target closes it
      */
     public FlareDbTarget(FlareDb db) {
         this.db = db;
@@ -59,7 +61,7 @@ public final class FlareDbTarget implements Target {
     }
 
     private static boolean isValue(Optional<Bytes> found) {
-        return found.isPresent() && !found.get().isEmpty(); // a load writes no empty ones
+        return found.isPresent() && !found.get().isEmpty(); // Benchmarks never write empty values.
     }
 
     @Override

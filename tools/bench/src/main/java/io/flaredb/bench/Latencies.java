@@ -6,14 +6,14 @@ import java.util.List;
 import org.HdrHistogram.Histogram;
 
 /**
- * How long answers took: exact to three digits.
+ * A latency distribution, accurate to three significant digits.
  *
- * @param p50 the half of the operations were answered at least as fast
- * @param p90 90 of 100 were
- * @param p99 99 of 100 were
- * @param p999 999 of 1,000 were
- * @param max the slowest
- * @param curve the whole distribution, rising
+ * @param p50 the median
+ * @param p90 the 90th percentile
+ * @param p99 the 99th percentile
+ * @param p999 the 99.9th percentile
+ * @param max the maximum
+ * @param curve the full distribution, in ascending order
  */
 public record Latencies(
         Duration p50, Duration p90, Duration p99, Duration p999, Duration max, List<Point> curve) {
@@ -22,7 +22,7 @@ public record Latencies(
      * One point of the distribution.
      *
      * @param percentile 0 to 100
-     * @param latency that so many of 100 operations did not exceed
+     * @param latency the latency at that percentile
      */
     public record Point(double percentile, Duration latency) {}
 
@@ -32,6 +32,7 @@ public record Latencies(
         curve = List.copyOf(curve);
     }
 
+    /** Summarizes a histogram of latencies in nanoseconds. */
     public static Latencies of(Histogram nanos) {
         List<Point> curve = new ArrayList<>();
         for (var each : nanos.percentiles(POINTS_PER_HALVING)) {

@@ -5,23 +5,23 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a load came to while it was measured.
+ * The result of one load, excluding its warm-up.
  *
- * @param warmedUp how long it ran before
- * @param steady whether its throughput was steady by then
- * @param operations answered with success until the end; a conflict is none
- * @param conflicts compare-and-swaps that met another version, until the end
- * @param failures operations that failed, also after the end if they were begun before; not part of
+ * @param warmedUp the length of the warm-up
+ * @param steady whether throughput was steady at the end of the warm-up
+ * @param operations the operations that succeeded during the measurement, excluding conflicts
+ * @param conflicts the CAS operations that found a different version during the measurement
+ * @param failures the failed operations, including those that failed after the measurement ended;
+ *     excluded from the latencies
+ * @param late the successes and conflicts that completed after the measurement ended; included in
  *     the latencies
- * @param late operations begun before the end and answered after it, conflicts included; they are
- *     part of the latencies
- * @param notSent at a fixed rate, operations whose time had come and that found no free place
- *     before the end; they are part of the latencies, with what they had waited by then
- * @param firstFailure what the first failure said; null if there was none
- * @param elapsed how long it was measured
- * @param latencies of successes and conflicts, also late ones; at a fixed rate from the time when
- *     the operation ought to have begun
- * @param windows in order of time
+ * @param notSent at a fixed rate, the operations that were still queued at the end; their queueing
+ *     time is included in the latencies
+ * @param firstFailure the message of the first failure, or null if there was none
+ * @param elapsed the actual length of the measurement
+ * @param latencies the latencies of successes and conflicts; at a fixed rate, measured from the
+ *     scheduled start time
+ * @param windows the results per time window, in chronological order
  */
 public record LoadResult(
         LoadOptions options,
@@ -40,7 +40,7 @@ public record LoadResult(
         windows = List.copyOf(windows);
     }
 
-    /** Operations answered with success per second. */
+    /** Returns the throughput in successful operations per second. */
     public double perSecond() {
         return operations * 1e9 / elapsed.toNanos();
     }

@@ -2,39 +2,39 @@ package io.flaredb.bench;
 
 import java.time.Duration;
 
-/** Hears how a load goes on, on the thread that runs it. */
+/** Receives progress updates from a load. Called on the thread that runs the load. */
 public interface ProgressListener {
-    /** Listens to nothing. */
+    /** A listener that ignores all updates. */
     ProgressListener NONE =
             new ProgressListener() {
                 @Override
                 public void preparing(Workload workload) {}
 
                 @Override
-                public void prepared(Workload workload, int keys, int of) {}
+                public void prepared(Workload workload, int keys, int total) {}
 
                 @Override
                 public void running(
                         LoadOptions options, boolean measured, Duration since, double perSecond) {}
             };
 
-    /** Keys that the workload needs are about to be written, if any are. */
+    /** Called before the keys that the workload needs, if any, are preloaded. */
     void preparing(Workload workload);
 
     /**
-     * Keys are being written; heard for each, or each batch of them.
+     * Called for each key or batch of keys during preloading.
      *
-     * @param keys how many are written, nearly
-     * @param of how many there are
+     * @param keys the approximate number of keys written so far
+     * @param total the total number of keys
      */
-    void prepared(Workload workload, int keys, int of);
+    void prepared(Workload workload, int keys, int total);
 
     /**
-     * The load runs; heard a few times per second.
+     * Called several times per second while the load runs.
      *
-     * @param measured whether the warm-up is over
-     * @param since how long it has warmed up, or has been measured
-     * @param perSecond successes per second since the last call
+     * @param measured false during the warm-up, true during the measurement
+     * @param since the time since the current phase started
+     * @param perSecond successful operations per second since the previous call
      */
     void running(LoadOptions options, boolean measured, Duration since, double perSecond);
 }

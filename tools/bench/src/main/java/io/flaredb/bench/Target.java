@@ -6,29 +6,34 @@ import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * A store that a load runs against.
+ * An asynchronous key-value store that a benchmark runs against.
  *
- * <p>Operations must not block: a load has as many of them under way as it was told to, and begins
- * the next one on the thread that completes a future. A future completes once the answer is there,
- * for a write once it is as durable as the store was set up to make it, and exceptionally if the
- * operation failed; nothing is thrown. An answer comes from another thread than the one that asked:
- * where each is there at once, the load begins its first operations for ever. The methods of
- * workloads that a target is not meant for need not be there, and fail then. Implementations are
- * thread-safe.
+ * <p>Implementations must be thread-safe and follow these rules:
+ *
+ * <ul>
+ *   <li>Operations must not block, because the load generator starts the next operation on the
+ *       thread that completes a future.
+ *   <li>A write completes only when it is as durable as the store is configured to make it.
+ *   <li>A failed operation completes its future exceptionally instead of throwing.
+ *   <li>Futures should complete on another thread. If they are always complete on return, the
+ *       calling thread keeps issuing operations in a loop.
+ * </ul>
+ *
+ * <p>A target implements only the operations that it supports. The default implementations fail.
  */
 public interface Target extends AutoCloseable {
-    /** What tables and plots call it, for example {@code flaredb}. */
+    /** Returns the name used in reports, for example {@code flaredb}. */
     String name();
 
-    /** Writes a raw key, whatever it holds. */
+    /** Writes a raw key unconditionally. */
     default CompletableFuture<?> put(Bytes key, Bytes value) {
         return unsupported();
     }
 
     /**
-     * Writes many raw keys before a load begins; never measured. Not atomic.
+     * Preloads raw keys. This is neither measured nor atomic.
      *
-     * @param entries up to 1,000
+     * @param entries at most 1,000 entries
      */
     default CompletableFuture<?> putAll(Map<Bytes, Bytes> entries) {
         return CompletableFuture.allOf(
@@ -37,56 +42,55 @@ public interface Target extends AutoCloseable {
                         .toArray(CompletableFuture<?>[]::new));
     }
 
-    /** Reads a raw key, linearizable, and gives whether it was there. */
+    /** Reads a raw key with linearizable consistency and returns whether it exists. */
     default CompletableFuture<Boolean> get(Bytes key) {
         return unsupported();
     }
 
-    /** Reads a raw key from any replica, however old, and gives whether it was there. */
+    /** Reads a raw key from any replica, possibly stale, and returns whether it exists. */
     default CompletableFuture<Boolean> getStale(Bytes key) {
         return unsupported();
     }
 
     /**
-     * Reads the version of a versioned key, linearizable; 0 if the key is absent. A store whose
-     * versions begin with 0 gives them with one added.
+     * Reads the version of a CAS key with linearizable consistency, or 0 if the key does not exist.
+     * A store whose versions start at 0 must add 1.
      */
     default CompletableFuture<Long> version(Bytes key) {
         return unsupported();
     }
 
     /**
-     * Writes a versioned key if it is at {@code expectedVersion}; 0 creates it.
+     * Writes a CAS key if its version is {@code expectedVersion}. Version 0 creates the key.
      *
-     * @return its new version, above 0; empty on a conflict, when the key was at another version
-     *     and is left as it is
+     * @return the new version, which is positive, or empty on a version conflict
      */
     default CompletableFuture<OptionalLong> swap(Bytes key, long expectedVersion, Bytes value) {
         return unsupported();
     }
 
     /**
-     * Reads raw keys and their values in order of the keys.
+     * Scans raw keys and their values in key order.
      *
-     * @param startInclusive the least key
-     * @param limit most entries, 1 to 1,000
-     * @return how many entries it found
+     * @param startInclusive the first key
+     * @param limit the maximum number of entries, 1 to 1,000
+     * @return the number of entries found
      */
     default CompletableFuture<Integer> scan(Bytes startInclusive, int limit) {
         return unsupported();
     }
 
-    /** Asks for one timestamp. */
+    /** Allocates one timestamp. */
     default CompletableFuture<Long> timestamp() {
         return unsupported();
     }
 
     private <T> CompletableFuture<T> unsupported() {
         return CompletableFuture.failedFuture(
-                new IllegalStateException(name() + " was asked for what it does not support"));
+                new IllegalStateException(name() + " does not support this operation"));
     }
 
-    /** Ends all connections; operations under way fail. */
+    /** Closes all connections. In-flight operations fail. */
     @Override
     void close();
 }

@@ -3,15 +3,15 @@ package io.flaredb.bench;
 import java.time.Duration;
 
 /**
- * What was answered in a short while of a load.
+ * The throughput and tail latency in one short interval of a measurement.
  *
- * @param end since the load was first measured
- * @param length of the window
- * @param operations answered with success
- * @param p99 99 of 100 of them were answered at least as fast
+ * @param end the end of the window, relative to the start of the measurement
+ * @param length the length of the window
+ * @param operations the number of successful operations
+ * @param p99 the 99th percentile latency
  */
 public record Window(Duration end, Duration length, long operations, Duration p99) {
-    /** Operations answered with success per second. */
+    /** Returns the throughput in successful operations per second. */
     public double perSecond() {
         return operations * 1e9 / length.toNanos();
     }

@@ -1,24 +1,24 @@
 package io.flaredb.bench;
 
-/** What each operation of a load does. */
+/** The type of operation that a load issues. */
 public enum Workload {
     /** Writes a raw key. */
     PUT,
-    /** Reads a raw key that exists, linearizable. */
+    /** Reads an existing raw key with linearizable consistency. */
     GET,
-    /** Reads a raw key that exists from any replica. */
+    /** Reads an existing raw key from any replica. */
     GET_STALE,
-    /** Swaps a versioned key, whose version it knows, that no other operation touches meanwhile. */
+    /** Writes a CAS key with a known version and no concurrent writer. */
     CAS,
     /**
-     * Reads the version of one of a few versioned keys and swaps it on what it read; others may be
-     * faster, which is a conflict.
+     * Reads the version of one of a few CAS keys, then writes it with that version. Concurrent
+     * operations cause conflicts.
      */
     CAS_CONTENDED,
-    /** Reads {@value Slot#SCAN_ENTRIES} raw keys and values in a row. */
+    /** Scans 100 consecutive raw keys with their values. */
     SCAN,
-    /** Of 100 operations 50 as {@link #GET}, 45 as {@link #PUT}, 5 as {@link #CAS}. */
+    /** 50% {@link #GET}, 45% {@link #PUT} and 5% {@link #CAS}. */
     MIXED,
-    /** Asks for one timestamp. */
+    /** Allocates one timestamp. */
     TSO
 }

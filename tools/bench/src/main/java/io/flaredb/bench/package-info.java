@@ -1,9 +1,10 @@
 /**
- * Puts load on a store and measures the answers: a {@link io.flaredb.bench.LoadRunner} runs {@link
- * io.flaredb.bench.LoadOptions loads} on a {@link io.flaredb.bench.Target}, which is FlareDB, or
- * one that FlareDB is compared with.
+ * The benchmark model: the {@link io.flaredb.bench.Target} under test, the {@link
+ * io.flaredb.bench.LoadOptions} and {@link io.flaredb.bench.DataSet} of a load, and its {@link
+ * io.flaredb.bench.LoadResult}. The {@code load} package runs the loads.
  *
- * <p>Everything that measures runs in the caller's process; what is measured should run in others.
+ * <p>The load generator runs in the caller's process. The system under test should run in other
+ * processes.
  */
 @NullMarked
 package io.flaredb.bench;

@@ -7,14 +7,14 @@ import org.junit.jupiter.api.Test;
 
 class DataSetTest {
     @Test
-    void ofLargeValuesThereAreFewerKeysButOneForEachOperation() {
-        assertThat(DataSet.usualKeys(128, 256)).isEqualTo(100_000);
-        assertThat(DataSet.usualKeys(1 << 20, 256)).isEqualTo(1_024);
-        assertThat(DataSet.usualKeys(4 << 20, 300)).isEqualTo(300);
+    void reducesDefaultKeyCountForLargeValuesButNotBelowInFlight() {
+        assertThat(DataSet.defaultKeyCount(128, 256)).isEqualTo(100_000);
+        assertThat(DataSet.defaultKeyCount(1 << 20, 256)).isEqualTo(1_024);
+        assertThat(DataSet.defaultKeyCount(4 << 20, 300)).isEqualTo(300);
     }
 
     @Test
-    void regionsGetTheSameShareOfTheKeys() {
+    void splitsKeysEvenly() {
         assertThat(DataSet.splitKeys(2_000_000_000, 4))
                 .containsExactly(
                         DataSet.key(500_000_000),
@@ -24,8 +24,8 @@ class DataSetTest {
     }
 
     @Test
-    void thereAreNoMoreRegionsThanKeys() {
+    void rejectsMoreRegionsThanKeys() {
         assertThatThrownBy(() -> DataSet.splitKeys(3, 4))
-                .hasMessage("regions is 4: allowed are 1 to 3, one for each key");
+                .hasMessage("region count is 4; it must be between 1 and the key count, 3");
     }
 }

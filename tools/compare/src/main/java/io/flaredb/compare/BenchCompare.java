@@ -30,97 +30,108 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
-/** Measures FlareDB and its peers in turn; {@code scripts/bench-compare.sh} starts it. */
+/**
+ * The command that benchmarks FlareDB against other systems in interleaved rounds. It is started by
+ * {@code scripts/bench-compare.sh}.
+ */
 @Command(
         name = "scripts/bench-compare.sh",
         mixinStandardHelpOptions = true,
         sortOptions = false,
         usageHelpAutoWidth = true,
         description =
-                "Measures FlareDB and its peers on this machine, one after the other, again and"
-                        + " again.")
+                "Benchmarks FlareDB and other key-value stores on this machine in"
+                        + " interleaved rounds.")
 final class BenchCompare implements Callable<Integer> {
     private static final String ALL = "flaredb,etcd,zookeeper,redis,redis-merged,rheakv,bare-raft";
 
-    private static final int MOST_REGIONS = 1_024; // their keys fit on a command line
-    private static final long PATIENCE_SECONDS = 30;
-    private static final double USUAL_WARM_UP_LIMIT_SECONDS = 180;
+    private static final int MAX_REGIONS = 1_024; // The split keys must fit on a command line.
+    private static final long CLEANUP_TIMEOUT_SECONDS = 30;
+    private static final double DEFAULT_WARM_UP_LIMIT_SECONDS = 180;
 
     @Spec private CommandSpec spec;
 
-    @Option(names = "--rounds", description = "Turns of each system. Default: 5.")
+    @Option(names = "--rounds", description = "Number of trials per system. Default: 5.")
     private int rounds = 5;
 
-    @Option(names = "--seconds", description = "How long each load is measured. Default: 20.")
+    @Option(
+            names = "--seconds",
+            description = "Measurement time per scenario, in seconds. Default: 20.")
     private double seconds = 20;
 
     @Option(
             names = "--warm-up",
-            description = "Least seconds of load before the first is measured. Default: 20.")
+            description = "Minimum warm-up per trial, in seconds. Default: 20.")
     private double warmUp = 20;
 
     @Option(
             names = "--warm-up-limit",
             description =
-                    "Most seconds of it, while Java still compiles. Default: 180, or --warm-up if that is more.")
+                    "Maximum warm-up while the JIT compiler is busy, in seconds."
+                            + " Default: 180, or --warm-up if that is larger.")
     private @Nullable Double warmUpLimit;
 
     @Option(
             names = "--settle",
-            description = "Seconds that each load runs before it is measured. Default: 2.")
+            description = "Unmeasured run time before each scenario, in seconds. Default: 2.")
     private double settle = 2;
 
     @Option(
             names = "--in-flight",
             split = ",",
             defaultValue = "1,64,256",
-            description = "Operations under way at any time. Default: 1,64,256.")
+            description = "Concurrency levels. Default: 1,64,256.")
     private List<Integer> inFlight = new ArrayList<>();
 
-    @Option(names = "--nodes", description = "Servers of each system. Default: 1.")
+    @Option(names = "--nodes", description = "Number of servers per system. Default: 1.")
     private int nodes = 1;
 
     @Option(
             names = "--workloads",
             split = ",",
             defaultValue = "get,put,cas",
-            description = "put, get, cas, in the order given. Default: get,put,cas.")
+            description = "Workloads to run, in order: get, put or cas. Default: get,put,cas.")
     private List<Workload> workloads = new ArrayList<>();
 
     @Option(
             names = "--systems",
             split = ",",
             defaultValue = ALL,
-            description = "Which systems, in their order in odd rounds. Default: " + ALL + ".")
-    private List<String> peers = new ArrayList<>();
+            description =
+                    "Systems to measure; even rounds reverse the order. Default: " + ALL + ".")
+    private List<String> systemNames = new ArrayList<>();
 
     @Option(
             names = "--regions",
             split = ",",
-            description = "Also FlareDB with the same keys in so many regions. Default: only one.")
+            description =
+                    "Also measure FlareDB with these region counts. Default: one region only.")
     private List<Integer> regions = new ArrayList<>();
 
-    @Option(names = "--value-size", description = "Bytes of each value. Default: 128.")
+    @Option(names = "--value-size", description = "Value size in bytes. Default: 128.")
     private int valueSize = 128;
 
     @Option(
             names = "--keys",
             description =
-                    "Raw keys, and versioned ones. Default: 100000, or as many as have 1 GiB of"
-                            + " values.")
+                    "Number of raw keys and of CAS keys. Default: 100000, limited to"
+                            + " 1 GiB of values.")
     private @Nullable Integer keys;
 
     @Option(
             names = "--report",
-            description = "Folder for the report and all logs. Default: a new one in the present.")
+            description =
+                    "Directory for the report and logs. Default: a new one in the"
+                            + " current directory.")
     private @Nullable Path report;
 
-    @Option(names = "--data", required = true, description = "Folder on the disk to use.")
+    @Option(
+            names = "--data",
+            required = true,
+            description = "Directory for server data, on the disk under test.")
     private Path data;
 
-    @Option(
-            names = "--quick",
-            description = "Only shows that everything works: one short round with few keys.")
+    @Option(names = "--quick", description = "Run a smoke test: one short round with few keys.")
     private boolean quick;
 
     @Option(names = "--root", required = true, hidden = true)
@@ -139,16 +150,21 @@ final class BenchCompare implements Callable<Integer> {
         System.exit(execute(arguments));
     }
 
-    /** The exit code: 2 for a wrong command line, 1 for any other failure. */
+    /**
+     * Runs the command and returns its exit code: 0 on success, 2 for a usage error, 1 for any
+     * other failure.
+     */
     static int execute(String... arguments) {
         return new CommandLine(new BenchCompare())
                 .setCaseInsensitiveEnumValuesAllowed(true)
-                .setParameterExceptionHandler((wrong, given) -> {
-                    System.err.println("bench-compare: " + wrong.getMessage() + "; see --help");
-                    return wrong.getCommandLine().getCommandSpec().exitCodeOnInvalidInput();
+                .setParameterExceptionHandler((usageError, given) -> {
+                    System.err.println(
+                            "bench-compare: " + usageError.getMessage() + "; see --help");
+                    return usageError.getCommandLine().getCommandSpec().exitCodeOnInvalidInput();
                 })
                 .setExecutionExceptionHandler((failure, line, parsed) -> {
-                    if (failure instanceof IOException) { // a full disk, a folder that is another's
+                    // for example, a full disk or a permission error
+                    if (failure instanceof IOException) {
                         System.err.println("bench-compare: " + failure);
                         return line.getCommandSpec().exitCodeOnExecutionException();
                     }
@@ -169,7 +185,7 @@ final class BenchCompare implements Callable<Integer> {
     private int measure() throws IOException, InterruptedException {
         Plan plan = plan();
         if (!Files.isDirectory(data)) {
-            throw new IllegalArgumentException("--data " + data + ": there is no such folder");
+            throw new IllegalArgumentException("--data " + data + ": no such directory");
         }
         Map<String, String> missing = new LinkedHashMap<>();
         List<ComparedSystem> systems = systems(plan, missing);
@@ -178,28 +194,28 @@ final class BenchCompare implements Callable<Integer> {
             return 1;
         }
         Path temporary = Files.createTempDirectory(data.toAbsolutePath(), "flaredb-bench-compare");
-        CountDownLatch over = new CountDownLatch(1);
-        Runtime.getRuntime().addShutdownHook(new Thread(() -> end(over)));
+        CountDownLatch cleanedUp = new CountDownLatch(1);
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> shutDown(cleanedUp)));
         try {
             List<String> about = RunEnvironment.of(plan, systems, temporary);
-            Path folder =
+            Path directory =
                     Files.createDirectories(
                                     report == null
                                             ? Path.of("bench-compare-" + System.currentTimeMillis())
                                             : report)
                             .toAbsolutePath();
-            return run(plan, systems, new MarkdownReport(about, missing), folder, temporary);
+            return run(plan, systems, new MarkdownReport(about, missing), directory, temporary);
         } finally {
             try {
                 Trial.delete(temporary);
             } finally {
-                over.countDown();
+                cleanedUp.countDown();
             }
         }
     }
 
     private Plan plan() {
-        List<Integer> atOnce = orQuick("--in-flight", inFlight, List.of(64));
+        List<Integer> concurrency = orQuick("--in-flight", inFlight, List.of(64));
         return new Plan(
                 orQuick("--rounds", rounds, 1),
                 warmUp(),
@@ -207,29 +223,32 @@ final class BenchCompare implements Callable<Integer> {
                 duration(orQuick("--seconds", seconds, 1.0)),
                 nodes,
                 workloads,
-                atOnce,
+                concurrency,
                 valueSize,
-                keys == null ? usualKeys(atOnce) : keys);
+                keys == null ? defaultKeyCount(concurrency) : keys);
     }
 
     private WarmUp warmUp() {
-        double least = orQuick("--warm-up", warmUp, 1.5);
-        if (least < 0) {
-            throw new IllegalArgumentException("warm-up: 0 and more seconds");
+        double min = orQuick("--warm-up", warmUp, 1.5);
+        if (min < 0) {
+            throw new IllegalArgumentException("--warm-up must not be negative");
         }
         if (warmUpLimit != null) {
-            return new WarmUp(duration(least), duration(warmUpLimit));
+            return new WarmUp(duration(min), duration(warmUpLimit));
         }
-        double most = quick ? least : Math.max(least, USUAL_WARM_UP_LIMIT_SECONDS);
-        return new WarmUp(duration(least), duration(most));
+        double max = quick ? min : Math.max(min, DEFAULT_WARM_UP_LIMIT_SECONDS);
+        return new WarmUp(duration(min), duration(max));
     }
 
-    private int usualKeys(List<Integer> atOnce) {
-        int most = atOnce.stream().mapToInt(Integer::intValue).max().orElse(1);
-        return quick ? 1_000 : DataSet.usualKeys(valueSize, most);
+    private int defaultKeyCount(List<Integer> concurrency) {
+        int max = concurrency.stream().mapToInt(Integer::intValue).max().orElse(1);
+        return quick ? 1_000 : DataSet.defaultKeyCount(valueSize, max);
     }
 
-    /** What holds if only --quick is given, else the option's value. */
+    /**
+     * Returns {@code quickValue} if {@code --quick} is set and the option is not, otherwise {@code
+     * value}.
+     */
     private <T> T orQuick(String option, T value, T quickValue) {
         boolean given = spec.commandLine().getParseResult().hasMatchedOption(option);
         return quick && !given ? quickValue : value;
@@ -242,87 +261,92 @@ final class BenchCompare implements Callable<Integer> {
     private static int run(
             Plan plan,
             List<ComparedSystem> systems,
-            MarkdownReport text,
-            Path folder,
+            MarkdownReport results,
+            Path directory,
             Path temporary)
             throws IOException, InterruptedException {
-        Path logs = Files.createDirectories(folder.resolve("logs"));
+        Path logs = Files.createDirectories(directory.resolve("logs"));
         for (int round = 1; round <= plan.rounds(); round++) {
             for (ComparedSystem system : systems) {
-                if (ProcessGroup.isEnding()) {
+                if (ProcessGroup.isShuttingDown()) {
                     return 1;
                 }
                 System.out.printf("round %d of %d: %s%n", round, plan.rounds(), system.name());
                 Path data = temporary.resolve(round + "-" + system.name());
                 try {
-                    new Trial(system, round, plan, logs, data).run(text.samples());
+                    new Trial(system, round, plan, logs, data).run(results.samples());
                 } catch (IllegalStateException | IOException e) {
-                    String what =
+                    String message =
                             e instanceof IOException
                                     ? e.toString()
                                     : String.valueOf(e.getMessage());
-                    System.err.println(what);
-                    text.failed(
+                    System.err.println(message);
+                    results.failed(
                             "round %d, %s: %s"
                                     .formatted(
                                             round,
                                             system.name(),
-                                            what.lines().findFirst().orElse("")));
+                                            message.lines().findFirst().orElse("")));
                 }
-                Files.writeString(folder.resolve("report.md"), text.markdown());
-                Files.writeString(folder.resolve("report.json"), JsonComparisonReport.of(text));
+                Files.writeString(directory.resolve("report.md"), results.markdown());
+                Files.writeString(
+                        directory.resolve("report.json"), JsonComparisonReport.of(results));
             }
-            Collections.reverse(systems); // so that no system always follows the same one
+            Collections.reverse(systems); // Alternate the order to cancel out ordering effects.
         }
         System.out.println();
-        System.out.print(text.markdown());
-        System.out.println("report: " + folder);
-        text.failures().forEach(each -> System.err.println("FAILED: " + each + "; see " + logs));
-        return text.failures().isEmpty() ? 0 : 1;
+        System.out.print(results.markdown());
+        System.out.println("report: " + directory);
+        results.failures().forEach(each -> System.err.println("FAILED: " + each + "; see " + logs));
+        return results.failures().isEmpty() ? 0 : 1;
     }
 
-    /** In the order asked for. */
-    private List<ComparedSystem> askedFor(Plan plan) {
+    /** Returns the requested systems in command-line order. */
+    private List<ComparedSystem> requestedSystems(Plan plan) {
         Installation installation = new Installation(root, commit, etcd, redis);
         Map<String, ComparedSystem> known = new LinkedHashMap<>();
         installation.systems().forEach(system -> known.put(system.name(), system));
-        if (Set.copyOf(peers).size() < peers.size()
+        if (Set.copyOf(systemNames).size() < systemNames.size()
                 || Set.copyOf(regions).size() < regions.size()) {
-            throw new IllegalArgumentException("--systems and --regions: each once");
+            throw new IllegalArgumentException(
+                    "--systems and --regions must not contain duplicates");
         }
         List<ComparedSystem> systems = new ArrayList<>();
-        for (String name : peers) {
+        for (String name : systemNames) {
             ComparedSystem system = known.get(name);
             if (system == null) {
                 throw new IllegalArgumentException(
-                        "--systems " + name + ": known are " + known.keySet());
+                        "--systems " + name + ": unknown system; choose from " + known.keySet());
             }
             systems.add(system);
         }
-        int most = Math.min(MOST_REGIONS, plan.keys());
+        int max = Math.min(MAX_REGIONS, plan.keys());
         for (int count : regions) {
-            if (count < 2 || count > most) {
+            if (count < 2 || count > max) {
                 throw new IllegalArgumentException(
-                        "--regions %d: allowed are 2 to %d; flaredb among the peers has one"
-                                .formatted(count, most));
+                        "--regions is %d; it must be between 2 and %d (the system flaredb has one region)"
+                                .formatted(count, max));
             }
             systems.add(installation.withRegions(count, plan.keys()));
         }
         return systems;
     }
 
-    /** Those that are asked for and can be measured. */
+    /**
+     * Returns the requested systems that can be measured, and records in {@code missing} why the
+     * others are skipped.
+     */
     private List<ComparedSystem> systems(Plan plan, Map<String, String> missing) {
         List<ComparedSystem> systems = new ArrayList<>();
-        for (ComparedSystem system : askedFor(plan)) {
+        for (ComparedSystem system : requestedSystems(plan)) {
             String name = system.name();
-            Optional<String> why =
-                    plan.cells(system).isEmpty()
-                            ? Optional.of("takes none of these loads")
-                            : system.unavailable(plan.nodes());
-            if (why.isPresent()) {
-                System.out.println("skipped " + name + ": " + why.get());
-                missing.put(name, why.get());
+            Optional<String> skipReason =
+                    plan.scenarios(system).isEmpty()
+                            ? Optional.of("supports none of the requested workloads")
+                            : system.skipReason(plan.nodes());
+            if (skipReason.isPresent()) {
+                System.out.println("skipped " + name + ": " + skipReason.get());
+                missing.put(name, skipReason.get());
             } else {
                 systems.add(system);
             }
@@ -331,14 +355,14 @@ final class BenchCompare implements Callable<Integer> {
     }
 
     /**
-     * However the program ends, other than by kill -9: nothing of it runs on, or is left. A turn
-     * without its processes fails, and what measures then ends by itself and deletes the data.
+     * The shutdown hook: kills all child processes and waits for cleanup. The current trial fails
+     * without its processes, and the main thread then deletes the data.
      */
-    private static void end(CountDownLatch over) {
-        ProcessGroup.endAll();
+    private static void shutDown(CountDownLatch cleanedUp) {
+        ProcessGroup.killAll();
         try {
-            if (!over.await(PATIENCE_SECONDS, TimeUnit.SECONDS)) {
-                System.err.println("bench-compare: does not end, and may leave data behind");
+            if (!cleanedUp.await(CLEANUP_TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
+                System.err.println("bench-compare: cleanup timed out; temporary data may remain");
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

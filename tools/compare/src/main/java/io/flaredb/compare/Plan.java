@@ -11,15 +11,15 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * What is measured.
+ * The parameters of a comparison.
  *
- * @param rounds how often each system has its turn
- * @param warmUp of a client and its servers, before the first load of a turn is measured
- * @param settling how long each load runs right before it is measured
- * @param duration how long each load is measured
- * @param nodes servers of each system
- * @param valueBytes size of each value
- * @param keys how many raw and how many versioned keys there are
+ * @param rounds the number of trials per system
+ * @param warmUp the warm-up at the start of each trial
+ * @param settling the unmeasured run time before each scenario
+ * @param duration the measurement time per scenario
+ * @param nodes the number of servers per system
+ * @param valueBytes the size of each value
+ * @param keys the number of raw keys, and also of CAS keys
  */
 record Plan(
         int rounds,
@@ -31,70 +31,73 @@ record Plan(
         List<Integer> inFlight,
         int valueBytes,
         int keys) {
-    /** For starting, and for whatever a busy machine adds. */
-    private static final Duration SPARE = Duration.ofMinutes(5);
+    /** Time allowed for startup and for delays on a busy machine. */
+    private static final Duration TIMEOUT_MARGIN = Duration.ofMinutes(5);
 
-    /** For writing one, raw and versioned, to the slowest of systems. */
-    private static final Duration EACH_KEY = Duration.ofMillis(2);
+    /** Time allowed for preloading one raw key and one CAS key on the slowest system. */
+    private static final Duration PRELOAD_TIME_PER_KEY = Duration.ofMillis(2);
 
     private static final long SEED = 1;
 
-    private static final int MOST_IN_FLIGHT = 65_536; // that FlareDB's client takes by default
-    private static final Set<Workload> KNOWN = Set.of(Workload.PUT, Workload.GET, Workload.CAS);
+    private static final int MAX_IN_FLIGHT = 65_536; // the FlareDB client's default limit
+    private static final Set<Workload> SUPPORTED_WORKLOADS =
+            Set.of(Workload.PUT, Workload.GET, Workload.CAS);
 
     Plan {
         if (rounds < 1 || nodes < 1 || nodes > 7 || valueBytes < 1) {
             throw new IllegalArgumentException(
-                    "rounds, nodes and value size are %d, %d and %d: allowed are 1 and more, up to 7"
+                    "--rounds is %d, --nodes is %d and --value-size is %d"
                                     .formatted(rounds, nodes, valueBytes)
-                            + " nodes");
+                            + "; each must be at least 1, and --nodes at most 7");
         }
         if (duration.isNegative() || duration.isZero()) {
-            throw new IllegalArgumentException("seconds: above 0");
+            throw new IllegalArgumentException("--seconds must be positive");
         }
         if (settling.isNegative()) {
-            throw new IllegalArgumentException("settle: 0 and more seconds");
+            throw new IllegalArgumentException("--settle must not be negative");
         }
         workloads = List.copyOf(workloads);
         inFlight = List.copyOf(inFlight);
         if (Set.copyOf(workloads).size() < workloads.size()
                 || Set.copyOf(inFlight).size() < inFlight.size()) {
-            throw new IllegalArgumentException("workloads and in-flight: each once");
-        }
-        if (!KNOWN.containsAll(workloads)) {
-            throw new IllegalArgumentException("workloads: allowed are put, get and cas");
-        }
-        int most = inFlight.stream().mapToInt(Integer::intValue).max().orElse(0);
-        int allowed = Math.min(keys, MOST_IN_FLIGHT);
-        if (workloads.isEmpty() || most < 1 || most > allowed) {
             throw new IllegalArgumentException(
-                    "at least one workload, and in flight at least 1 and no more than %d, with %d keys"
-                            .formatted(allowed, keys));
+                    "--workloads and --in-flight must not contain duplicates");
+        }
+        if (!SUPPORTED_WORKLOADS.containsAll(workloads)) {
+            throw new IllegalArgumentException("--workloads must contain only put, get and cas");
+        }
+        int highest = inFlight.stream().mapToInt(Integer::intValue).max().orElse(0);
+        int limit = Math.min(keys, MAX_IN_FLIGHT);
+        if (workloads.isEmpty() || highest < 1 || highest > limit) {
+            throw new IllegalArgumentException(
+                    ("--workloads must not be empty, and --in-flight must be between 1"
+                                    + " and %d with %d keys")
+                            .formatted(limit, keys));
         }
     }
 
-    /** The loads that a system can take. */
-    List<Scenario> cells(ComparedSystem system) {
-        List<Scenario> cells = new ArrayList<>();
+    /** Returns the scenarios that the system supports. */
+    List<Scenario> scenarios(ComparedSystem system) {
+        List<Scenario> scenarios = new ArrayList<>();
         for (Workload workload : workloads) {
             if (system.supports(workload)) {
-                inFlight.forEach(each -> cells.add(new Scenario(workload, each)));
+                inFlight.forEach(each -> scenarios.add(new Scenario(workload, each)));
             }
         }
-        return cells;
+        return scenarios;
     }
 
-    LoadArguments load(List<String> addresses, List<Scenario> cells) {
+    LoadArguments load(List<String> addresses, List<Scenario> scenarios) {
         return new LoadArguments(
-                addresses, cells, duration, warmUp, settling, valueBytes, keys, SEED);
+                addresses, scenarios, duration, warmUp, settling, valueBytes, keys, SEED);
     }
 
-    /** After which a client process hangs. */
-    Duration longestTurn(int cells) {
+    /** Returns the time after which a trial's client process is considered hung. */
+    Duration trialTimeout(int scenarios) {
         return duration.plus(settling)
-                .multipliedBy(cells)
+                .multipliedBy(scenarios)
                 .plus(warmUp.atMost())
-                .plus(EACH_KEY.multipliedBy(keys))
-                .plus(SPARE);
+                .plus(PRELOAD_TIME_PER_KEY.multipliedBy(keys))
+                .plus(TIMEOUT_MARGIN);
     }
 }

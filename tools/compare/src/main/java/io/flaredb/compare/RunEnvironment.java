@@ -9,17 +9,20 @@ import java.util.List;
 import java.util.Locale;
 import java.util.stream.Collectors;
 
-/** What a report must say besides figures. */
+/**
+ * Describes the parameters, machine and program versions of a comparison for the report's header.
+ */
 final class RunEnvironment {
     private static final List<String> IN_MEMORY = List.of("tmpfs", "ramfs");
 
     private RunEnvironment() {}
 
     /**
-     * One line each.
+     * Returns the header lines.
      *
-     * @param data the folder of the servers' data
-     * @throws IllegalArgumentException if that is not on a disk: a sync would cost nothing
+     * @param data the directory for server data
+     * @throws IllegalArgumentException if the directory is on an in-memory file system, where syncs
+     *     cost nothing
      */
     static List<String> of(Plan plan, List<ComparedSystem> systems, Path data) throws IOException {
         String fileSystem = Files.getFileStore(data).type();
@@ -28,16 +31,18 @@ final class RunEnvironment {
                     data + " is in memory (" + fileSystem + "): choose a disk with --data");
         }
         return List.of(
-                "%d rounds; every load %s s, %s s into it, after %s to %s s of warm-up in each turn"
+                ("%d rounds; %s s per scenario after %s s of settling; %s to %s s"
+                                + " of warm-up per trial")
                         .formatted(
                                 plan.rounds(),
                                 seconds(plan.duration()),
                                 seconds(plan.settling()),
                                 seconds(plan.warmUp().atLeast()),
                                 seconds(plan.warmUp().atMost())),
-                "%d node(s), %,d keys, values of %d B, every write synced to disk before its answer"
+                ("%d node(s), %,d keys, %d-byte values; writes are synced before"
+                                + " they are acknowledged")
                         .formatted(plan.nodes(), plan.keys(), plan.valueBytes()),
-                "%d processors, Java %s, %s %s, data on %s"
+                "%d CPU cores, Java %s, %s %s, data on %s"
                         .formatted(
                                 Runtime.getRuntime().availableProcessors(),
                                 System.getProperty("java.version"),
@@ -49,8 +54,9 @@ final class RunEnvironment {
                                 .flatMap(system -> system.version().stream())
                                 .distinct()
                                 .collect(Collectors.joining("; ")),
-                "ratios: FlareDB's throughput to the system's, round by round; their median",
-                "compiling: the share of Java's compilers in the processor time of client and servers");
+                "ratio: FlareDB's throughput divided by the system's in the same"
+                        + " round; median of all rounds",
+                "JIT: the JIT compilers' share of the CPU time of the client and the servers");
     }
 
     private static String seconds(Duration duration) {

@@ -18,52 +18,55 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /**
- * One system's part of a round: servers without data, one client, all loads, and nothing left
- * behind.
+ * One round for one system: starts servers with empty data directories, runs all scenarios from one
+ * client process, and cleans up.
  *
- * @param logs where processes write what they have to tell
- * @param folder of the servers' data, which does not exist yet
+ * @param logs the directory for process output
+ * @param directory the directory for server data; it must not exist yet
  */
-record Trial(ComparedSystem system, int round, Plan plan, Path logs, Path folder) {
+record Trial(ComparedSystem system, int round, Plan plan, Path logs, Path directory) {
 
     /**
-     * Measures.
+     * Runs the trial and adds its results to {@code samples}.
      *
-     * @throws IllegalStateException if a process does not do its part or an operation fails; what
-     *     was measured is among the samples
-     * @throws IOException if a program cannot be started, or data not be written or deleted
+     * @throws IllegalStateException if a process or an operation fails; completed scenarios are
+     *     still added
+     * @throws IOException if a program cannot be started, or data cannot be written or deleted
      */
     void run(SampleTable samples) throws IOException, InterruptedException {
-        Files.createDirectories(folder);
+        Files.createDirectories(directory);
         String prefix = "round-%d-%s".formatted(round, system.name());
         try (ProcessGroup processes = new ProcessGroup(logs, prefix)) {
-            List<Scenario> cells = plan.cells(system);
-            List<String> addresses = system.start(folder, plan.nodes(), processes);
+            List<Scenario> scenarios = plan.scenarios(system);
+            List<String> addresses = system.start(directory, plan.nodes(), processes);
             Child client =
                     processes.start(
-                            "client", system.client(folder, plan.load(addresses, cells)), Map.of());
-            Duration longest = plan.longestTurn(cells.size());
-            boolean ended = client.process().waitFor(longest.toSeconds(), TimeUnit.SECONDS);
+                            "client",
+                            system.client(directory, plan.load(addresses, scenarios)),
+                            Map.of());
+            Duration timeout = plan.trialTimeout(scenarios.size());
+            boolean exited = client.process().waitFor(timeout.toSeconds(), TimeUnit.SECONDS);
             List<ScenarioResult> results = results(client);
             results.forEach(each -> samples.add(system.name(), round, each));
-            if (!ended || client.process().exitValue() != 0 || results.size() < cells.size()) {
+            if (!exited || client.process().exitValue() != 0 || results.size() < scenarios.size()) {
                 throw new IllegalStateException(
-                        "measured %d of %d loads%s\n%s"
+                        "completed %d of %d scenarios%s\n%s"
                                 .formatted(
                                         results.size(),
-                                        cells.size(),
-                                        ended ? "" : " and hangs",
-                                        client.lastWords()));
+                                        scenarios.size(),
+                                        exited ? "" : " before the timeout",
+                                        client.outputTail()));
             }
             for (ScenarioResult each : results) {
                 if (each.failures() > 0 || each.perSecond() == 0) {
                     throw new IllegalStateException(
-                            "%s: %,d operations failed, the first with: %s"
-                                    .formatted(each.cell(), each.failures(), each.firstFailure()));
+                            "%s: %,d operations failed; first failure: %s"
+                                    .formatted(
+                                            each.scenario(), each.failures(), each.firstFailure()));
                 }
             }
         } finally {
-            delete(folder);
+            delete(directory);
         }
     }
 
@@ -75,11 +78,11 @@ record Trial(ComparedSystem system, int round, Plan plan, Path logs, Path folder
         }
     }
 
-    static void delete(Path folder) throws IOException {
-        if (!Files.exists(folder)) {
+    static void delete(Path directory) throws IOException {
+        if (!Files.exists(directory)) {
             return;
         }
-        try (Stream<Path> files = Files.walk(folder)) {
+        try (Stream<Path> files = Files.walk(directory)) {
             for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
                 Files.deleteIfExists(file);
             }

@@ -1,8 +1,9 @@
 /**
- * Measures FlareDB and its peers side by side on this machine: {@code scripts/bench-compare.sh}.
+ * Compares FlareDB with other key-value stores on one machine; see {@code
+ * scripts/bench-compare.sh}.
  *
- * <p>One thread starts the servers of one system, then a client process that puts load on it, ends
- * both, and goes on to the next system.
+ * <p>For each system, the main thread starts the servers and a client process, waits for the
+ * results, and stops all processes before it continues with the next system.
  */
 @NullMarked
 package io.flaredb.compare;

@@ -11,7 +11,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class BenchCompareTest {
-    @TempDir Path folder;
+    @TempDir Path directory;
 
     @ParameterizedTest
     @ValueSource(
@@ -34,23 +34,23 @@ class BenchCompareTest {
                 "--data=/no/such",
                 "--what"
             })
-    void aWrongCommandLineEndsWithTwo(String argument) {
+    void exitsWithTwoOnUsageError(String argument) {
         assertThat(run(argument)).isEqualTo(2);
-        assertThat(folder).isEmptyDirectory();
+        assertThat(directory).isEmptyDirectory();
     }
 
     @Test
-    void aComparisonOfNothingHasFailed() {
-        assertThat(run("--systems=etcd,redis")).isEqualTo(1); // which are not there
-        assertThat(folder).isEmptyDirectory();
+    void failsWhenAllSystemsAreSkipped() {
+        assertThat(run("--systems=etcd,redis")).isEqualTo(1); // Neither is installed.
+        assertThat(directory).isEmptyDirectory();
     }
 
     private int run(String argument) {
         List<String> arguments = new ArrayList<>();
-        arguments.add("--root=" + folder);
-        arguments.add("--report=" + folder.resolve("report"));
+        arguments.add("--root=" + directory);
+        arguments.add("--report=" + directory.resolve("report"));
         if (!argument.startsWith("--data")) {
-            arguments.add("--data=" + folder);
+            arguments.add("--data=" + directory);
         }
         arguments.add(argument);
         return BenchCompare.execute(arguments.toArray(String[]::new));

@@ -10,9 +10,9 @@ import org.junit.jupiter.api.Test;
 
 class PlanTest {
     @Test
-    void aTurnMayTakeLongerWithMoreKeys() {
-        Duration few = plan(100_000).longestTurn(3);
-        Duration many = plan(1_000_000).longestTurn(3);
+    void trialTimeoutGrowsWithKeyCount() {
+        Duration few = plan(100_000).trialTimeout(3);
+        Duration many = plan(1_000_000).trialTimeout(3);
 
         assertThat(many.minus(few)).isEqualTo(Duration.ofMinutes(30));
     }

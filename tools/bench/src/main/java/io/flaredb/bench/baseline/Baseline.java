@@ -5,20 +5,20 @@ import io.flaredb.bench.Workload;
 import java.nio.file.Path;
 import java.util.List;
 
-/** A part of the machine that bounds what FlareDB can do, and which workloads it bounds. */
+/** A component that is measured without FlareDB to give an upper bound on FlareDB's throughput. */
 public enum Baseline {
-    /** One write of 512 bytes after the other, each synced: bounds a write that is alone. */
+    /** Sequential 512-byte writes, each followed by a sync. Bounds writes at concurrency 1. */
     DISK_SYNC("fdatasync, 512 B", Workload.PUT),
-    /** Puts that wait together are synced together, by one thread on a plain RocksDB. */
-    GROUP_COMMIT_PUT("RocksDB, one sync for all that waits: put", Workload.PUT),
-    /** The same with a read and a comparison before each write. */
-    GROUP_COMMIT_CAS("RocksDB, one sync for all that waits: cas", Workload.CAS),
-    /** One call per value, to another process and back. */
+    /** Puts on plain RocksDB, with group commit by a single thread. */
+    GROUP_COMMIT_PUT("RocksDB group commit: put", Workload.PUT),
+    /** Like {@link #GROUP_COMMIT_PUT}, with a read and a version check before each write. */
+    GROUP_COMMIT_CAS("RocksDB group commit: cas", Workload.CAS),
+    /** One unary gRPC round trip per value, to another process. */
     UNARY_ECHO("gRPC unary echo", Workload.PUT),
-    /** One message per value on one stream, to another process and back. */
+    /** One message round trip per value on a single gRPC stream, to another process. */
     STREAM_ECHO("gRPC stream echo", Workload.PUT),
-    /** All that waits shares one message on a stream, to another process and back. */
-    SHARED_ECHO("gRPC stream echo, what waits shares a message", Workload.TSO);
+    /** Like {@link #STREAM_ECHO}, but all queued requests are batched into one message. */
+    BATCHED_ECHO("gRPC stream echo, batched", Workload.TSO);
 
     private final String title;
     private final Workload workload;
@@ -28,49 +28,48 @@ public enum Baseline {
         this.workload = workload;
     }
 
-    /** What tables call it. */
+    /** Returns the name used in reports. */
     public String title() {
         return title;
     }
 
-    /** The workload that measures it. */
+    /** Returns the workload that measures this baseline. */
     public Workload workload() {
         return workload;
     }
 
-    /** The workloads of FlareDB that it is compared with. */
+    /** Returns the FlareDB workloads that this baseline bounds. */
     public List<Workload> bounds() {
         return switch (this) {
             case DISK_SYNC -> List.of(Workload.PUT, Workload.CAS);
             case GROUP_COMMIT_PUT -> List.of(Workload.PUT);
             case GROUP_COMMIT_CAS -> List.of(Workload.CAS);
             case UNARY_ECHO, STREAM_ECHO -> List.of(Workload.GET, Workload.PUT, Workload.CAS);
-            case SHARED_ECHO -> List.of(Workload.TSO);
+            case BATCHED_ECHO -> List.of(Workload.TSO);
         };
     }
 
     /**
-     * With how many operations in flight it is measured: the disk alone takes one after the other.
-     *
-     * @param asked for
+     * Returns the concurrency levels to measure: the requested ones, or only 1 for the sequential
+     * disk baseline.
      */
-    List<Integer> inFlight(List<Integer> asked) {
-        return this == DISK_SYNC ? List.of(1) : asked;
+    List<Integer> inFlight(List<Integer> requested) {
+        return this == DISK_SYNC ? List.of(1) : requested;
     }
 
     /**
-     * Opens it.
+     * Opens the target for this baseline.
      *
-     * @param folder exists, on the disk that is asked about; not deleted
-     * @param echoPort of an echo server, see {@link BaselineRunner}
+     * @param directory an existing directory on the disk under test; the caller deletes it
+     * @param echoPort the port of an {@link EchoServer}
      */
-    Target open(Path folder, int echoPort) {
+    Target open(Path directory, int echoPort) {
         return switch (this) {
-            case DISK_SYNC -> new DiskSyncTarget(folder);
-            case GROUP_COMMIT_PUT -> new GroupCommitTarget(folder.resolve("put"));
-            case GROUP_COMMIT_CAS -> new GroupCommitTarget(folder.resolve("cas"));
+            case DISK_SYNC -> new DiskSyncTarget(directory);
+            case GROUP_COMMIT_PUT -> new GroupCommitTarget(directory.resolve("put"));
+            case GROUP_COMMIT_CAS -> new GroupCommitTarget(directory.resolve("cas"));
             case UNARY_ECHO -> new UnaryEchoTarget(echoPort);
-            case STREAM_ECHO, SHARED_ECHO -> new StreamEchoTarget(echoPort);
+            case STREAM_ECHO, BATCHED_ECHO -> new StreamEchoTarget(echoPort);
         };
     }
 }

@@ -12,28 +12,31 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 
-/** Measures all {@link Baseline}s, one after the other. */
+/** Measures every {@link Baseline} in sequence. */
 public final class BaselineRunner {
     private BaselineRunner() {}
 
-    /** What one of them can do. */
+    /** The result of one baseline at one concurrency level. */
     public record Measured(Baseline baseline, LoadResult result) {}
 
-    /** Hears how it goes on, on the thread that measures. */
+    /** Receives progress and results on the calling thread. */
     public interface Listener {
-        /** What hears how the loads on one of them go on. */
+        /** Returns the progress listener for the loads of one baseline. */
         ProgressListener progress(Baseline baseline);
 
-        /** One load is done. What was measured before something fails thus is not lost. */
+        /** Called after each load, so that earlier results survive a later failure. */
         void measured(Measured measured);
     }
 
     /**
-     * Measures each with every number of operations in flight, the disk with one.
+     * Measures each baseline at each concurrency level. The disk baseline is measured only at
+     * concurrency 1.
      *
-     * @param parent exists, on the disk that is asked about; a folder is made in it and deleted
-     * @throws IOException if that folder cannot be made or deleted
-     * @throws InterruptedException if the thread is, once the folder is deleted
+     * @param parent an existing directory on the disk under test; a temporary directory is created
+     *     in it and deleted afterwards
+     * @throws IOException if the temporary directory cannot be created or deleted
+     * @throws InterruptedException if the thread is interrupted; the temporary directory is deleted
+     *     first
      * @throws RuntimeException if the disk, RocksDB or the network fails
      */
     public static void measure(
@@ -44,15 +47,16 @@ public final class BaselineRunner {
             Duration duration,
             Listener listener)
             throws IOException, InterruptedException {
-        try (ScratchDirectory folder = ScratchDirectory.in(parent);
+        try (ScratchDirectory directory = ScratchDirectory.in(parent);
                 EchoProcess echo = EchoProcess.start()) {
             for (Baseline baseline : Baseline.values()) {
-                try (Target target = baseline.open(folder.path(), echo.port())) {
+                try (Target target = baseline.open(directory.path(), echo.port())) {
                     LoadRunner runner = new LoadRunner(target, set);
                     ProgressListener progress = listener.progress(baseline);
-                    for (int many : baseline.inFlight(inFlight)) {
+                    for (int concurrency : baseline.inFlight(inFlight)) {
                         LoadOptions load =
-                                new LoadOptions(baseline.workload(), many, 0, warmUp, duration);
+                                new LoadOptions(
+                                        baseline.workload(), concurrency, 0, warmUp, duration);
                         listener.measured(new Measured(baseline, runner.run(load, progress)));
                     }
                 }

@@ -12,29 +12,26 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 
 /**
- * The disk alone: each put writes 512 bytes and syncs them, one after the other. They replace what
- * is there, as in a log that is made beforehand: of a file that grows, the length must reach the
- * disk too.
+ * The disk baseline: each put writes 512 bytes and syncs them, one put at a time. Writes overwrite
+ * a preallocated file, because appending would also have to sync the file's length.
  */
 final class DiskSyncTarget extends StatelessTarget {
     private static final int WRITTEN_BYTES = 512;
     private static final int FILE_BYTES = 16 << 20;
 
     private final FileChannel file;
-    private final ExecutorService thread =
+    private final ExecutorService writer =
             Executors.newSingleThreadExecutor(task -> new Thread(task, "baseline-disk"));
-    private final ByteBuffer bytes = ByteBuffer.allocateDirect(WRITTEN_BYTES); // the thread's
-    private long next; // the thread's; where to write
+    private final ByteBuffer bytes = ByteBuffer.allocateDirect(WRITTEN_BYTES); // writer thread only
+    private long next; // next file offset; writer thread only
 
-    /**
-     * @param folder holds the file, which is the caller's to delete
-     */
-    DiskSyncTarget(Path folder) {
+    /** Creates the file in {@code directory}, which the caller deletes. */
+    DiskSyncTarget(Path directory) {
         super("fdatasync");
         try {
             file =
                     FileChannel.open(
-                            folder.resolve("synced"),
+                            directory.resolve("synced"),
                             StandardOpenOption.CREATE,
                             StandardOpenOption.WRITE);
             file.write(ByteBuffer.allocate(FILE_BYTES), 0);
@@ -46,7 +43,7 @@ final class DiskSyncTarget extends StatelessTarget {
 
     @Override
     public CompletableFuture<?> put(Bytes key, Bytes value) {
-        return CompletableFuture.runAsync(this::write, thread);
+        return CompletableFuture.runAsync(this::write, writer);
     }
 
     private void write() {
@@ -64,7 +61,7 @@ final class DiskSyncTarget extends StatelessTarget {
 
     @Override
     public void close() {
-        thread.close();
+        writer.close();
         try {
             file.close();
         } catch (IOException e) {

@@ -8,7 +8,10 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.List;
 
-/** An {@link EchoServer} in a process of its own, as a server of FlareDB is in one. */
+/**
+ * Runs an {@link EchoServer} in a child process, so that calls cross a process boundary as they do
+ * with a FlareDB server.
+ */
 final class EchoProcess implements AutoCloseable {
     private final Process process;
     private final int port;
@@ -18,13 +21,14 @@ final class EchoProcess implements AutoCloseable {
         this.port = port;
     }
 
-    /** Starts one and waits until it serves. */
+    /** Starts the process and waits until it is listening. */
     static EchoProcess start() {
         List<String> command =
                 List.of(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                         "-Xlog:disable",
-                        "-Xlog:all=warning:stderr", // or a warning would come before the port
+                        // Keep JVM warnings off stdout, which carries the port.
+                        "-Xlog:all=warning:stderr",
                         "--sun-misc-unsafe-memory-access=allow",
                         "--enable-native-access=ALL-UNNAMED",
                         "-cp",
@@ -42,7 +46,7 @@ final class EchoProcess implements AutoCloseable {
     }
 
     private static int portOf(Process process) throws IOException {
-        // Left open, since the process may end by what it cannot write.
+        // Not closed, because writing to a closed pipe could terminate the child.
         BufferedReader out =
                 new BufferedReader(
                         new InputStreamReader(process.getInputStream(), StandardCharsets.UTF_8));

@@ -9,13 +9,13 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 
-/**
- * A process that serves {@link EchoService} on a free port of the loopback until its input ends.
- */
+/** A program that serves {@link EchoService} on a free loopback port. */
 final class EchoServer {
     private EchoServer() {}
 
-    /** Prints the port, then serves until stdin ends, which it does when its parent ends. */
+    /**
+     * Prints the port, then serves until stdin closes, which happens when the parent process exits.
+     */
     public static void main(String[] args) throws IOException {
         Server server =
                 NettyServerBuilder.forAddress(
@@ -26,7 +26,7 @@ final class EchoServer {
                         .start();
         System.out.println(server.getPort());
         while (System.in.read() >= 0) {
-            // Nobody writes; the end is what counts.
+            // Discard input until EOF.
         }
         server.shutdownNow();
     }
@@ -35,28 +35,28 @@ final class EchoServer {
         return ServerServiceDefinition.builder(EchoService.SERVICE)
                 .addMethod(
                         EchoService.UNARY,
-                        ServerCalls.asyncUnaryCall((request, answer) -> {
-                            answer.onNext(request);
-                            answer.onCompleted();
+                        ServerCalls.asyncUnaryCall((request, response) -> {
+                            response.onNext(request);
+                            response.onCompleted();
                         }))
                 .addMethod(
                         EchoService.STREAM, ServerCalls.asyncBidiStreamingCall(EchoServer::stream))
                 .build();
     }
 
-    private static StreamObserver<byte[]> stream(StreamObserver<byte[]> answers) {
+    private static StreamObserver<byte[]> stream(StreamObserver<byte[]> responses) {
         return new StreamObserver<>() {
             @Override
             public void onNext(byte[] message) {
-                answers.onNext(message);
+                responses.onNext(message);
             }
 
             @Override
-            public void onError(Throwable failure) {} // the client is gone
+            public void onError(Throwable failure) {} // The client has disconnected.
 
             @Override
             public void onCompleted() {
-                answers.onCompleted();
+                responses.onCompleted();
             }
         };
     }

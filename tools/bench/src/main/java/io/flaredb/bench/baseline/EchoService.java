@@ -9,7 +9,10 @@ import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 
-/** The service that gives back what it gets: bytes, which cost nothing to encode. */
+/**
+ * The method descriptors of a gRPC echo service. Messages are plain byte arrays, so serialization
+ * does not affect the result.
+ */
 final class EchoService {
     static final String SERVICE = "flaredb.bench.Echo";
 

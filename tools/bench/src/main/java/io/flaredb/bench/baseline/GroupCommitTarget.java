@@ -22,13 +22,14 @@ import org.rocksdb.WriteBatch;
 import org.rocksdb.WriteOptions;
 
 /**
- * RocksDB alone: one thread takes all writes that wait, puts them into one batch, and syncs once. A
- * versioned record is the version, 8 bytes, before the value; raw and versioned keys are the same,
- * so only one kind may be used.
+ * The RocksDB baseline: one thread writes all queued operations as one batch with one sync.
+ *
+ * <p>A CAS value is stored as an 8-byte version followed by the value. Raw and CAS keys share a key
+ * space, so an instance must be used for only one kind.
  */
 final class GroupCommitTarget implements Target {
-    private static final int MOST_WAITING = 1 << 17; // twice what a load may have in flight
-    private static final int MOST_IN_BATCH = 4_096;
+    private static final int QUEUE_CAPACITY = 1 << 17; // twice the maximum in-flight count
+    private static final int MAX_BATCH_SIZE = 4_096;
     private static final long WRITE_BUFFER_BYTES = 64L << 20;
     private static final long RAW = -1;
 
@@ -36,31 +37,28 @@ final class GroupCommitTarget implements Target {
             new Options().setCreateIfMissing(true).setWriteBufferSize(WRITE_BUFFER_BYTES);
     private final WriteOptions synced = new WriteOptions().setSync(true);
     private final RocksDB database;
-    private final BlockingQueue<Write> waiting = new LinkedBlockingQueue<>(MOST_WAITING);
+    private final BlockingQueue<Write> queue = new LinkedBlockingQueue<>(QUEUE_CAPACITY);
     private final Thread writer = new Thread(this::write, "baseline-rocksdb");
 
-    /**
-     * @param expectedVersion {@link #RAW}: a put
-     */
+    /** A queued write. An {@code expectedVersion} of {@link #RAW} denotes an unconditional put. */
     private record Write(
             Bytes key, long expectedVersion, Bytes value, CompletableFuture<OptionalLong> done) {}
 
-    /**
-     * @param folder holds the database, and is the caller's to delete
-     */
-    GroupCommitTarget(Path folder) {
+    /** Opens a database in {@code directory}, which the caller deletes. */
+    GroupCommitTarget(Path directory) {
         RocksDB.loadLibrary();
         try {
-            database = RocksDB.open(options, folder.toString());
+            database = RocksDB.open(options, directory.toString());
         } catch (RocksDBException e) {
-            throw failed("no RocksDB can be opened", e);
+            throw failed("cannot open RocksDB", e);
         }
         writer.setDaemon(true);
         writer.start();
     }
 
-    private static UncheckedIOException failed(String what, RocksDBException why) {
-        return new UncheckedIOException(new IOException(what + ": " + why.getMessage(), why));
+    private static UncheckedIOException failed(String message, RocksDBException cause) {
+        return new UncheckedIOException(
+                new IOException(message + ": " + cause.getMessage(), cause));
     }
 
     @Override
@@ -78,7 +76,7 @@ final class GroupCommitTarget implements Target {
         try {
             return CompletableFuture.completedFuture(storedVersion(key));
         } catch (RocksDBException e) {
-            return CompletableFuture.failedFuture(failed("RocksDB cannot read", e));
+            return CompletableFuture.failedFuture(failed("cannot read from RocksDB", e));
         }
     }
 
@@ -89,41 +87,42 @@ final class GroupCommitTarget implements Target {
 
     private CompletableFuture<OptionalLong> enqueue(Bytes key, long expected, Bytes value) {
         Write write = new Write(key, expected, value, new CompletableFuture<>());
-        if (!waiting.offer(write)) {
-            write.done().completeExceptionally(new IllegalStateException("too many writes wait"));
+        if (!queue.offer(write)) {
+            write.done()
+                    .completeExceptionally(new IllegalStateException("the write queue is full"));
         }
         return write.done();
     }
 
     private void write() {
-        List<Write> taken = new ArrayList<>();
+        List<Write> writes = new ArrayList<>();
         try {
             while (true) {
-                taken.add(waiting.take());
-                waiting.drainTo(taken, MOST_IN_BATCH - 1);
-                commit(taken);
-                taken.clear();
+                writes.add(queue.take());
+                queue.drainTo(writes, MAX_BATCH_SIZE - 1);
+                commit(writes);
+                writes.clear();
             }
         } catch (InterruptedException e) {
-            Thread.currentThread().interrupt(); // closed
+            Thread.currentThread().interrupt(); // Interrupted by close().
         }
     }
 
-    private void commit(List<Write> taken) {
-        List<OptionalLong> results = new ArrayList<>(taken.size());
+    private void commit(List<Write> writes) {
+        List<OptionalLong> results = new ArrayList<>(writes.size());
         try (WriteBatch batch = new WriteBatch()) {
-            Map<Bytes, Long> versions = new HashMap<>(); // that this batch writes
-            for (Write write : taken) {
+            Map<Bytes, Long> versions = new HashMap<>(); // versions written by this batch
+            for (Write write : writes) {
                 results.add(add(write, batch, versions));
             }
             database.write(synced, batch);
         } catch (RocksDBException e) {
-            UncheckedIOException failure = failed("RocksDB cannot write", e);
-            taken.forEach(write -> write.done().completeExceptionally(failure));
+            UncheckedIOException failure = failed("cannot write to RocksDB", e);
+            writes.forEach(write -> write.done().completeExceptionally(failure));
             return;
         }
-        for (int i = 0; i < taken.size(); i++) {
-            taken.get(i).done().complete(results.get(i));
+        for (int i = 0; i < writes.size(); i++) {
+            writes.get(i).done().complete(results.get(i));
         }
     }
 
@@ -156,7 +155,7 @@ final class GroupCommitTarget implements Target {
     public void close() {
         writer.interrupt();
         boolean interrupted = false;
-        while (writer.isAlive()) { // it must have left the database before that is closed
+        while (writer.isAlive()) { // The writer must exit before the database is closed.
             try {
                 writer.join();
             } catch (InterruptedException e) {

@@ -7,7 +7,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
 
-/** A folder to write to, deleted when it is closed. */
+/** A temporary directory that is deleted recursively on close. */
 final class ScratchDirectory implements AutoCloseable {
     private final Path path;
 
@@ -16,7 +16,7 @@ final class ScratchDirectory implements AutoCloseable {
     }
 
     static ScratchDirectory in(Path parent) throws IOException {
-        return new ScratchDirectory(Files.createTempDirectory(parent, "flaredb-ceilings-"));
+        return new ScratchDirectory(Files.createTempDirectory(parent, "flaredb-baselines-"));
     }
 
     Path path() {

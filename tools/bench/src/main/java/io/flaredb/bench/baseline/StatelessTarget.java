@@ -5,7 +5,7 @@ import io.flaredb.bytes.Bytes;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
-/** A target that a load need not fill before it begins. */
+/** Base class for targets that store no keys and therefore skip preloading. */
 abstract class StatelessTarget implements Target {
     private final String name;
 

@@ -14,67 +14,66 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A gRPC stream alone. A put is one message each way. A timestamp shares a message: while one is on
- * its way, those that are asked for wait, and go together in the next one.
+ * The gRPC streaming baseline. A put sends one message and waits for its echo. Timestamp requests
+ * are batched: those that arrive while a message is in flight share the next message.
  */
 final class StreamEchoTarget extends StatelessTarget {
-    private static final byte[] SHARED_MESSAGE = new byte[Integer.BYTES];
+    private static final byte[] BATCH_MESSAGE = new byte[Integer.BYTES];
 
     private final ManagedChannel channel;
     private final StreamObserver<byte[]> requests;
 
-    // All below is guarded by this.
+    // The following fields are guarded by this.
     private final Queue<List<CompletableFuture<Long>>> sent = new ArrayDeque<>();
-    private List<CompletableFuture<Long>> gathering = new ArrayList<>();
-    private boolean shared;
-    private @Nullable Throwable ended;
+    private List<CompletableFuture<Long>> nextBatch = new ArrayList<>();
+    private boolean batchInFlight;
+    private @Nullable Throwable closeCause;
 
-    /**
-     * @param port of an {@link EchoServer}
-     */
+    /** Connects to the {@link EchoServer} on {@code port}. */
     StreamEchoTarget(int port) {
         super("gRPC stream echo");
         this.channel = EchoChannel.open(port);
         this.requests =
                 ClientCalls.asyncBidiStreamingCall(
-                        channel.newCall(EchoService.STREAM, CallOptions.DEFAULT), new Answers());
-        put(Bytes.EMPTY, Bytes.EMPTY).join(); // to connect is not to be measured
+                        channel.newCall(EchoService.STREAM, CallOptions.DEFAULT),
+                        new ResponseObserver());
+        put(Bytes.EMPTY, Bytes.EMPTY).join(); // Connect before the measurement starts.
     }
 
     @Override
     public CompletableFuture<?> put(Bytes key, Bytes value) {
-        CompletableFuture<Long> answer = new CompletableFuture<>();
+        CompletableFuture<Long> response = new CompletableFuture<>();
         synchronized (this) {
-            if (ended != null) {
-                return CompletableFuture.failedFuture(ended);
+            if (closeCause != null) {
+                return CompletableFuture.failedFuture(closeCause);
             }
-            sent.add(List.of(answer));
+            sent.add(List.of(response));
             requests.onNext(value.unsafeArray());
         }
-        return answer;
+        return response;
     }
 
     @Override
     public CompletableFuture<Long> timestamp() {
-        CompletableFuture<Long> answer = new CompletableFuture<>();
+        CompletableFuture<Long> response = new CompletableFuture<>();
         synchronized (this) {
-            if (ended != null) {
-                return CompletableFuture.failedFuture(ended);
+            if (closeCause != null) {
+                return CompletableFuture.failedFuture(closeCause);
             }
-            gathering.add(answer);
-            if (!shared) {
+            nextBatch.add(response);
+            if (!batchInFlight) {
                 send();
             }
         }
-        return answer;
+        return response;
     }
 
     private synchronized void send() {
-        shared = !gathering.isEmpty();
-        if (shared) {
-            sent.add(gathering);
-            gathering = new ArrayList<>();
-            requests.onNext(SHARED_MESSAGE);
+        batchInFlight = !nextBatch.isEmpty();
+        if (batchInFlight) {
+            sent.add(nextBatch);
+            nextBatch = new ArrayList<>();
+            requests.onNext(BATCH_MESSAGE);
         }
     }
 
@@ -83,18 +82,18 @@ final class StreamEchoTarget extends StatelessTarget {
         channel.shutdownNow();
     }
 
-    private final class Answers implements StreamObserver<byte[]> {
+    private final class ResponseObserver implements StreamObserver<byte[]> {
         @Override
         public void onNext(byte[] message) {
-            List<CompletableFuture<Long>> answered;
-            boolean wasShared;
+            List<CompletableFuture<Long>> completed;
+            boolean wasBatch;
             synchronized (StreamEchoTarget.this) {
-                answered = sent.remove();
-                wasShared = shared;
+                completed = sent.remove();
+                wasBatch = batchInFlight;
             }
-            // What these ask for in turn is gathered, and goes together.
-            answered.forEach(each -> each.complete(0L));
-            if (wasShared) {
+            // Requests that these callbacks issue join the next batch.
+            completed.forEach(each -> each.complete(0L));
+            if (wasBatch) {
                 send();
             }
         }
@@ -106,19 +105,19 @@ final class StreamEchoTarget extends StatelessTarget {
 
         @Override
         public void onCompleted() {
-            end(Status.UNAVAILABLE.withDescription("the stream has ended").asException());
+            end(Status.UNAVAILABLE.withDescription("the server closed the stream").asException());
         }
 
         private void end(Throwable failure) {
-            List<CompletableFuture<Long>> left = new ArrayList<>();
+            List<CompletableFuture<Long>> pending = new ArrayList<>();
             synchronized (StreamEchoTarget.this) {
-                ended = failure;
-                sent.forEach(left::addAll);
+                closeCause = failure;
+                sent.forEach(pending::addAll);
                 sent.clear();
-                left.addAll(gathering);
-                gathering.clear();
+                pending.addAll(nextBatch);
+                nextBatch.clear();
             }
-            left.forEach(each -> each.completeExceptionally(failure));
+            pending.forEach(each -> each.completeExceptionally(failure));
         }
     }
 }

@@ -8,22 +8,20 @@ import io.grpc.stub.StreamObserver;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
-/** gRPC alone: each put is a call of its own that gives the value back. */
+/** The unary gRPC baseline: each put is one call that echoes the value. */
 final class UnaryEchoTarget extends StatelessTarget {
     private final ManagedChannel channel;
 
-    /**
-     * @param port of an {@link EchoServer}
-     */
+    /** Connects to the {@link EchoServer} on {@code port}. */
     UnaryEchoTarget(int port) {
         super("gRPC unary echo");
         this.channel = EchoChannel.open(port);
-        put(Bytes.EMPTY, Bytes.EMPTY).join(); // to connect is not to be measured
+        put(Bytes.EMPTY, Bytes.EMPTY).join(); // Connect before the measurement starts.
     }
 
     @Override
     public CompletableFuture<?> put(Bytes key, Bytes value) {
-        CompletableFuture<byte[]> answer = new CompletableFuture<>();
+        CompletableFuture<byte[]> response = new CompletableFuture<>();
         ClientCalls.asyncUnaryCall(
                 channel.newCall(EchoService.UNARY, CallOptions.DEFAULT),
                 value.unsafeArray(),
@@ -37,15 +35,15 @@ final class UnaryEchoTarget extends StatelessTarget {
 
                     @Override
                     public void onError(Throwable failure) {
-                        answer.completeExceptionally(failure);
+                        response.completeExceptionally(failure);
                     }
 
                     @Override
                     public void onCompleted() {
-                        answer.complete(received == null ? new byte[0] : received);
+                        response.complete(received == null ? new byte[0] : received);
                     }
                 });
-        return answer;
+        return response;
     }
 
     @Override

@@ -1,9 +1,8 @@
 /**
- * What the machine's parts can do at best: the disk, RocksDB and gRPC with nothing of FlareDB
- * around them, each measured as a {@link io.flaredb.bench.Target} by the same loop as FlareDB
- * itself.
+ * Baselines that bound FlareDB's throughput on a machine: the disk, RocksDB and gRPC on their own.
+ * Each is a {@link io.flaredb.bench.Target} that is measured by the same load generator as FlareDB.
  *
- * <p>Each target owns its threads and ends them when it is closed.
+ * <p>Each target owns its threads and stops them when it is closed.
  */
 @NullMarked
 package io.flaredb.bench.baseline;

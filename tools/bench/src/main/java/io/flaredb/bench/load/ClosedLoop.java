@@ -5,7 +5,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.stream.LongStream;
 
-/** Begins an operation in each place as soon as the one before it there is answered. */
+/**
+ * A closed-loop load: each slot starts its next operation as soon as the previous one completes.
+ */
 final class ClosedLoop implements LoadLoop {
     private final List<Slot> slots;
     private final Measurement measurement;
@@ -18,21 +20,24 @@ final class ClosedLoop implements LoadLoop {
         this.ended = new CountDownLatch(slots.size());
     }
 
-    /** On threads of their own: where answers are there at once, a place keeps its thread. */
+    /**
+     * Starts each slot on its own thread, because a slot keeps its thread while operations complete
+     * synchronously.
+     */
     @Override
     public void start() {
         slots.forEach(slot -> Thread.startVirtualThread(() -> run(slot)));
     }
 
-    /** Loops where answers are there at once: recursion would have no end. */
+    /** Iterates while operations complete synchronously; recursing would overflow the stack. */
     private void run(Slot slot) {
         while (running) {
             long startNanos = System.nanoTime();
             CompletableFuture<OperationResult> operation = slot.begin();
             if (!operation.isDone()) {
                 var _ =
-                        operation.whenComplete((answer, failure) -> {
-                            measurement.record(slot, startNanos, answer, failure);
+                        operation.whenComplete((result, failure) -> {
+                            measurement.record(slot, startNanos, result, failure);
                             run(slot);
                         });
                 return;
@@ -55,7 +60,7 @@ final class ClosedLoop implements LoadLoop {
         measurement.begin(System.nanoTime());
     }
 
-    /** Whether nothing more is begun. */
+    /** Returns whether the loop has stopped starting operations. */
     boolean isOver() {
         return !running;
     }

@@ -9,17 +9,20 @@ import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Begins operations at fixed times, each in any free place; where there is none, as soon as one
- * becomes free. One thread of its own begins them all.
+ * An open-loop load: a pacer thread starts operations on a fixed schedule, each in any free slot.
+ * If no slot is free, the operation waits for one.
  */
 final class FixedRateLoop implements LoadLoop {
-    /** How far ahead a schedule begins, so that no one measures before all is set. */
-    private static final long AHEAD_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
+    /**
+     * A schedule starts this far in the future, so that the measurement is set up before the first
+     * operation.
+     */
+    private static final long START_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
 
-    /** How often the thread looks whether there is another schedule. */
-    private static final long LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    /** How often the pacer checks for a new schedule. */
+    private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
-    /** For operations whose time came just before the end. */
+    /** Extra time to start operations that were due just before the end. */
     private static final long GRACE_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
 
     /** Longer than any warm-up. */
@@ -32,8 +35,8 @@ final class FixedRateLoop implements LoadLoop {
     private final Thread pacer;
     private volatile Schedule schedule;
     private volatile boolean running = true;
-    private long nextNumber; // the pacer's, and after its end anyone's
-    private int taken; // places that are empty for good; only of the thread that ends the loop
+    private long nextNumber; // pacer thread only, until it has exited
+    private int drainedSlots; // slots that end() has collected; used only by its caller
 
     FixedRateLoop(List<Slot> slots, int perSecond, Measurement measurement) {
         this.slots = slots.size();
@@ -45,7 +48,7 @@ final class FixedRateLoop implements LoadLoop {
     }
 
     private Schedule schedule(long endNanos) {
-        return new Schedule(System.nanoTime() + AHEAD_NANOS, endNanos, perSecond);
+        return new Schedule(System.nanoTime() + START_DELAY_NANOS, endNanos, perSecond);
     }
 
     @Override
@@ -62,7 +65,7 @@ final class FixedRateLoop implements LoadLoop {
                     && nextNumber < operations
                     && current.endNanos() + GRACE_NANOS > System.nanoTime()) {
                 if (!schedule.equals(current)) {
-                    // What the warm-up has not sent by now is not sent: the schedule begins anew.
+                    // The measurement has started. Drop the warm-up's backlog.
                     current = schedule;
                     operations = current.operations();
                     nextNumber = 0;
@@ -70,9 +73,9 @@ final class FixedRateLoop implements LoadLoop {
                 long startNanos = current.startNanos(nextNumber);
                 long leftNanos = startNanos - System.nanoTime();
                 if (leftNanos > 0) {
-                    Sleeper.forNanos(Math.min(leftNanos, LOOK_NANOS));
+                    Sleeper.forNanos(Math.min(leftNanos, POLL_NANOS));
                 } else {
-                    Slot slot = free.poll(LOOK_NANOS, TimeUnit.NANOSECONDS);
+                    Slot slot = free.poll(POLL_NANOS, TimeUnit.NANOSECONDS);
                     if (slot != null) {
                         nextNumber++;
                         begin(slot, startNanos, current);
@@ -80,28 +83,28 @@ final class FixedRateLoop implements LoadLoop {
                 }
             }
         } catch (InterruptedException e) {
-            Thread.currentThread().interrupt(); // ends as asked
+            Thread.currentThread().interrupt(); // Exit on interrupt.
         }
     }
 
-    private void begin(Slot slot, long startNanos, Schedule of) {
+    private void begin(Slot slot, long startNanos, Schedule origin) {
         var _ =
                 slot.begin()
-                        .whenComplete((answer, failure) -> {
-                            record(slot, startNanos, of, answer, failure);
+                        .whenComplete((result, failure) -> {
+                            record(slot, startNanos, origin, result, failure);
                             free.add(slot);
                         });
     }
 
-    /** What the warm-up sent is answered while other operations are measured: it is not one. */
+    /** Ignores warm-up operations that complete during the measurement. */
     private void record(
             Slot slot,
             long startNanos,
-            Schedule of,
-            @Nullable OperationResult answer,
+            Schedule origin,
+            @Nullable OperationResult result,
             @Nullable Throwable failure) {
-        if (of.equals(schedule)) {
-            measurement.record(slot, startNanos, answer, failure);
+        if (origin.equals(schedule)) {
+            measurement.record(slot, startNanos, result, failure);
         }
     }
 
@@ -111,7 +114,7 @@ final class FixedRateLoop implements LoadLoop {
         measurement.begin(System.nanoTime());
     }
 
-    /** Whether nothing more is begun. */
+    /** Returns whether the loop has stopped starting operations. */
     boolean isOver() {
         return !pacer.isAlive();
     }
@@ -120,12 +123,12 @@ final class FixedRateLoop implements LoadLoop {
     public void end() throws InterruptedException {
         measurement.end();
         if (schedule.endNanos() > System.nanoTime()) {
-            running = false; // cut short; else the thread ends by itself
+            running = false; // Stopped early; otherwise the pacer exits by itself.
         }
         pacer.join();
-        while (taken < slots) {
+        while (drainedSlots < slots) {
             free.take();
-            taken++;
+            drainedSlots++;
         }
     }
 

@@ -6,22 +6,22 @@ import java.util.Arrays;
 import java.util.Random;
 import java.util.SplittableRandom;
 
-/** The keys and values of a data set, and what is known of the versions. */
+/** Holds the pregenerated values of a data set and the last known version of each CAS key. */
 final class KeySpace {
-    private static final int MOST_VALUES = 1_024;
+    private static final int MAX_VALUES = 1_024;
     private static final int VALUES_BYTES = 16 << 20;
-    private static final long NOT_KNOWN = -1;
+    private static final long UNKNOWN_VERSION = -1;
 
     private final DataSet set;
     private final Bytes[] values;
-    private long[] versions = {}; // each element belongs to the one place that swaps its key
+    private long[] versions = {}; // each element is accessed only by the slot that owns the key
 
     KeySpace(DataSet set) {
         this.set = set;
-        this.values = new Bytes[Math.clamp(VALUES_BYTES / set.valueBytes(), 1, MOST_VALUES)];
+        this.values = new Bytes[Math.clamp(VALUES_BYTES / set.valueBytes(), 1, MAX_VALUES)];
         Random random = new Random(set.seed());
         for (int i = 0; i < values.length; i++) {
-            // Random bytes do not compress, so that the disk has as much to do as the figures say.
+            // Random bytes are incompressible, so compression cannot reduce the disk traffic.
             byte[] bytes = new byte[set.valueBytes()];
             random.nextBytes(bytes);
             values[i] = Bytes.wrap(bytes);
@@ -44,16 +44,16 @@ final class KeySpace {
         return values[random.nextInt(values.length)];
     }
 
-    /** Makes room for versions, which only loads that swap need. */
+    /** Allocates the version table, which only CAS workloads need. */
     void trackVersions() {
         if (versions.length == 0) {
             versions = new long[set.keys()];
-            Arrays.fill(versions, NOT_KNOWN);
+            Arrays.fill(versions, UNKNOWN_VERSION);
         }
     }
 
     boolean isVersionKnown(int key) {
-        return versions[key] != NOT_KNOWN;
+        return versions[key] != UNKNOWN_VERSION;
     }
 
     long version(int key) {
@@ -64,8 +64,8 @@ final class KeySpace {
         versions[key] = version;
     }
 
-    /** After a failure or a conflict. */
+    /** Marks the version as unknown, after a failure or a conflict. */
     void forgetVersion(int key) {
-        versions[key] = NOT_KNOWN;
+        versions[key] = UNKNOWN_VERSION;
     }
 }

@@ -2,27 +2,27 @@ package io.flaredb.bench.load;
 
 import java.util.stream.LongStream;
 
-/** Keeps operations going. One thread, the load's, starts, measures and ends it. */
+/** Issues operations continuously. All methods are called by the thread that runs the load. */
 sealed interface LoadLoop permits ClosedLoop, FixedRateLoop {
-    /** Begins operations. What is recorded from here on is the warm-up. */
+    /** Starts issuing operations, beginning with the warm-up. */
     void start();
 
     /**
-     * Measures from now on.
+     * Ends the warm-up and starts the measurement.
      *
-     * @param endNanos until when, of {@link System#nanoTime()}
+     * @param endNanos the end of the measurement, as a {@link System#nanoTime()} value
      */
     void measure(long endNanos);
 
     /**
-     * Begins no more operations and waits until those under way have ended, which they do within
-     * their own timeouts; what they are answered is late. May be called again.
+     * Stops issuing operations and waits for those in flight, which are bounded by their own
+     * timeouts and are counted as late. Idempotent.
      */
     void end() throws InterruptedException;
 
     /**
-     * Once it has ended: the operations that ought to have begun while it was measured and did not,
-     * each as the nanoseconds that it had waited at the end.
+     * Returns the queueing time, in nanoseconds, of each operation that was due during the
+     * measurement but never started. Call after {@link #end}.
      */
     LongStream notSentNanos();
 }

@@ -13,55 +13,58 @@ import java.util.List;
 import java.util.SplittableRandom;
 
 /**
- * Runs loads on one store, one after the other. Not thread-safe; targets are the caller's to close.
+ * Runs loads against one store, one load at a time. Not thread-safe. The caller closes the targets.
  */
 public final class LoadRunner {
     private static final Duration WINDOW = Duration.ofMillis(250);
-    private static final int LEAST_WINDOWS = 4;
+    private static final int MIN_WINDOWS = 4;
 
-    /** Windows of 250 ms: two spans of three seconds are compared. */
+    /** Steady-state detection compares two spans of 12 windows, or three seconds each. */
     private static final int STEADY_SPAN = 12;
 
     private final List<Target> clients;
     private final DataSet set;
     private final KeySpace space;
-    private final Preloader preparation;
+    private final Preloader preloader;
 
-    /** With a single client. */
+    /** Creates a runner with a single client. */
     public LoadRunner(Target target, DataSet set) {
         this(List.of(target), set);
     }
 
     /**
-     * @param clients of one store, at least one; the operations in flight are dealt out among them
-     * @param set the keys and values of all loads; what they need is written once
+     * Creates a runner that distributes the in-flight operations across several clients.
+     *
+     * @param clients at least one client, all connected to the same store
+     * @param set the data set for all loads; it is preloaded once
      */
     public LoadRunner(List<? extends Target> clients, DataSet set) {
         this.clients = List.copyOf(clients);
         this.set = set;
         this.space = new KeySpace(set);
-        this.preparation = new Preloader(clients.getFirst(), space, set);
+        this.preloader = new Preloader(clients.getFirst(), space, set);
     }
 
     /**
-     * Runs a load to its end: writes the keys that it needs, warms up, measures, and waits for the
-     * operations that are still under way. Operations that fail are counted and do not end it.
+     * Runs one load: preloads the keys, warms up, measures, and waits for in-flight operations.
+     * Failed operations are counted and do not stop the load.
      *
-     * @throws IllegalArgumentException if it has more operations in flight than versioned keys,
-     *     each of which needs one of its own
-     * @throws RuntimeException what the target failed with, if the keys cannot be written
-     * @throws InterruptedException if the thread is; operations under way end by themselves
+     * @throws IllegalArgumentException if the in-flight count exceeds the key count; each operation
+     *     needs its own CAS key
+     * @throws RuntimeException the target's exception, if preloading fails
+     * @throws InterruptedException if the thread is interrupted; in-flight operations complete on
+     *     their own
      */
     public LoadResult run(LoadOptions options, ProgressListener progress)
             throws InterruptedException {
         Workload workload = options.workload();
         if (options.inFlight() > set.keys()) {
             throw new IllegalArgumentException(
-                    "in-flight is %d with %d keys: allowed are 1 to the number of keys"
+                    "in-flight is %d; it must not exceed the key count, %d"
                             .formatted(options.inFlight(), set.keys()));
         }
         progress.preparing(workload);
-        preparation.prepare(workload, progress);
+        preloader.prepare(workload, progress);
         Measurement measurement = new Measurement(clients.size());
         LoadLoop loop = loop(options, measurement);
         loop.start();
@@ -98,7 +101,7 @@ public final class LoadRunner {
         long startNanos = System.nanoTime();
         long endNanos = startNanos + options.duration().toNanos();
         loop.measure(endNanos);
-        long windowNanos = Math.min(WINDOW.toNanos(), options.duration().toNanos() / LEAST_WINDOWS);
+        long windowNanos = Math.min(WINDOW.toNanos(), options.duration().toNanos() / MIN_WINDOWS);
         for (long now = startNanos; now < endNanos; now = System.nanoTime()) {
             Sleeper.until(
                     startNanos + windowEnd(now - startNanos, windowNanos, endNanos - startNanos));
@@ -112,13 +115,13 @@ public final class LoadRunner {
     }
 
     /**
-     * When the window ends that begins now. Windows end at multiples of their length, however late
-     * the one before was; the last one has what is left.
+     * Returns the end of the window that starts now. Windows end at multiples of their length, even
+     * if the previous one ended late. The last window absorbs any remainder.
      *
-     * @param passedNanos since the load began to be measured
+     * @param elapsedNanos the time since the measurement started
      */
-    static long windowEnd(long passedNanos, long windowNanos, long measuredNanos) {
-        long end = (passedNanos / windowNanos + 1) * windowNanos;
+    static long windowEnd(long elapsedNanos, long windowNanos, long measuredNanos) {
+        long end = (elapsedNanos / windowNanos + 1) * windowNanos;
         return end + windowNanos > measuredNanos ? measuredNanos : end;
     }
 
@@ -129,18 +132,18 @@ public final class LoadRunner {
             ProgressListener progress)
             throws InterruptedException {
         long startNanos = System.nanoTime();
-        long leastNanos = options.warmUp().atLeast().toNanos();
-        long mostNanos = options.warmUp().atMost().toNanos();
+        long minNanos = options.warmUp().atLeast().toNanos();
+        long maxNanos = options.warmUp().atMost().toNanos();
         measurement.begin(startNanos);
-        long passedNanos = 0;
-        while (passedNanos < leastNanos || (passedNanos < mostNanos && !steady.isSteady())) {
-            long left = mostNanos - passedNanos;
-            Sleeper.until(startNanos + passedNanos + Math.min(WINDOW.toNanos(), left));
+        long elapsedNanos = 0;
+        while (elapsedNanos < minNanos || (elapsedNanos < maxNanos && !steady.isSteady())) {
+            long left = maxNanos - elapsedNanos;
+            Sleeper.until(startNanos + elapsedNanos + Math.min(WINDOW.toNanos(), left));
             Window window = measurement.endWindow(System.nanoTime());
             steady.add(window.perSecond());
-            passedNanos = System.nanoTime() - startNanos;
-            progress.running(options, false, Duration.ofNanos(passedNanos), window.perSecond());
+            elapsedNanos = System.nanoTime() - startNanos;
+            progress.running(options, false, Duration.ofNanos(elapsedNanos), window.perSecond());
         }
-        return Duration.ofNanos(passedNanos);
+        return Duration.ofNanos(elapsedNanos);
     }
 }

@@ -17,25 +17,29 @@ import org.HdrHistogram.Recorder;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Counts answers. Any thread records; one thread, the load's, does the rest.
+ * Records the outcome and latency of a load's operations. Any thread may call {@link #record}; the
+ * other methods belong to the thread that runs the load.
  *
- * <p>An answer that comes after {@link #end()} was not given in the time that throughput is divided
- * by: it is part of the latencies, so that the slowest operations are not left out, and no more. A
- * failure always counts: an outage at the end shows only after it.
+ * <p>An operation that completes after {@link #end()} does not count toward throughput. It is still
+ * included in the latencies, so that the slowest operations are not omitted. Failures always count,
+ * because an outage near the end only shows up afterwards.
  */
 final class Measurement {
-    private static final long LONGEST_NANOS = TimeUnit.MINUTES.toNanos(10);
+    private static final long MAX_LATENCY_NANOS = TimeUnit.MINUTES.toNanos(10);
     private static final int DIGITS = 3;
 
-    /** One for each client: their threads would spend more time on a shared one than on answers. */
+    /**
+     * One recorder per client, because contention on a shared one would cost more than handling the
+     * responses.
+     */
     private final List<Recorder> latencies;
 
     private final LongAdder conflicts = new LongAdder();
     private final LongAdder failures = new LongAdder();
     private final LongAdder late = new LongAdder();
     private final AtomicReference<@Nullable String> firstFailure = new AtomicReference<>();
-    private final Histogram total = new Histogram(LONGEST_NANOS, DIGITS);
-    private final Histogram taken = new Histogram(LONGEST_NANOS, DIGITS);
+    private final Histogram total = new Histogram(MAX_LATENCY_NANOS, DIGITS);
+    private final Histogram interval = new Histogram(MAX_LATENCY_NANOS, DIGITS);
     private final List<Window> windows = new ArrayList<>();
     private volatile boolean ended;
     private @Nullable Histogram recycled;
@@ -45,23 +49,27 @@ final class Measurement {
 
     Measurement(int clients) {
         this.latencies =
-                Stream.generate(() -> new Recorder(LONGEST_NANOS, DIGITS)).limit(clients).toList();
+                Stream.generate(() -> new Recorder(MAX_LATENCY_NANOS, DIGITS))
+                        .limit(clients)
+                        .toList();
     }
 
     /**
-     * @param slot where the operation was
-     * @param startNanos when the operation began, or ought to have
-     * @param answer null: it failed
+     * Records a completed operation.
+     *
+     * @param slot the slot that ran it
+     * @param startNanos the actual start time or, at a fixed rate, the scheduled one
+     * @param result null if the operation failed
      */
     void record(
             Slot slot,
             long startNanos,
-            @Nullable OperationResult answer,
+            @Nullable OperationResult result,
             @Nullable Throwable failure) {
-        if (answer == OperationResult.DONE || answer == OperationResult.CONFLICT) {
+        if (result == OperationResult.DONE || result == OperationResult.CONFLICT) {
             if (ended) {
                 late.increment();
-            } else if (answer == OperationResult.CONFLICT) {
+            } else if (result == OperationResult.CONFLICT) {
                 conflicts.increment();
             }
             latencies.get(slot.client()).recordValue(recordable(System.nanoTime() - startNanos));
@@ -75,15 +83,15 @@ final class Measurement {
 
     private static String text(@Nullable Throwable failure) {
         return failure == null
-                ? "a key that was written before was not there"
+                ? "a preloaded key was not found"
                 : Preloader.causeOf(failure).toString();
     }
 
     private static long recordable(long nanos) {
-        return Math.clamp(nanos, 0, LONGEST_NANOS);
+        return Math.clamp(nanos, 0, MAX_LATENCY_NANOS);
     }
 
-    /** Forgets all that was recorded and begins to measure at {@code nowNanos}. */
+    /** Discards everything recorded so far and starts measuring at {@code nowNanos}. */
     void begin(long nowNanos) {
         latencies.forEach(Recorder::reset);
         conflicts.reset();
@@ -96,42 +104,43 @@ final class Measurement {
         windowStartNanos = nowNanos;
     }
 
-    /** What is answered from now on is late. */
+    /** Ends the measurement. Operations that complete from now on are late. */
     void end() {
         ended = true;
     }
 
-    /** Ends the present window. */
+    /** Closes the current window and returns it. */
     Window endWindow(long nowNanos) {
         Histogram nanos = takeLatencies();
-        long met = conflicts.sum();
+        long conflictCount = conflicts.sum();
         Window window =
                 new Window(
                         Duration.ofNanos(nowNanos - startNanos),
                         Duration.ofNanos(Math.max(1, nowNanos - windowStartNanos)),
-                        nanos.getTotalCount() - (met - windowConflicts),
+                        nanos.getTotalCount() - (conflictCount - windowConflicts),
                         Duration.ofNanos(nanos.getValueAtPercentile(99)));
         windowStartNanos = nowNanos;
-        windowConflicts = met;
+        windowConflicts = conflictCount;
         windows.add(window);
         return window;
     }
 
     private Histogram takeLatencies() {
-        taken.reset();
+        interval.reset();
         for (Recorder each : latencies) {
             recycled = each.getIntervalHistogram(recycled, /* enforceContainingInstance= */ false);
-            taken.add(recycled);
+            interval.add(recycled);
         }
-        total.add(taken);
-        return taken;
+        total.add(interval);
+        return interval;
     }
 
     /**
-     * What was measured, once all operations are answered; also what was behind the last window.
+     * Returns the result, including operations after the last window. Call after all operations
+     * have completed.
      *
-     * @param elapsed how long it was measured
-     * @param notSentNanos how long each operation had waited that was not even sent
+     * @param elapsed the length of the measurement
+     * @param notSentNanos the queueing time of each operation that was never sent
      */
     LoadResult result(
             LoadOptions options,
@@ -140,18 +149,18 @@ final class Measurement {
             Duration elapsed,
             LongStream notSentNanos) {
         takeLatencies();
-        long met = conflicts.sum();
-        long answered = total.getTotalCount();
+        long conflictCount = conflicts.sum();
+        long completed = total.getTotalCount();
         notSentNanos.forEach(nanos -> total.recordValue(recordable(nanos)));
         return new LoadResult(
                 options,
                 warmedUp,
                 steady,
-                answered - late.sum() - met,
-                met,
+                completed - late.sum() - conflictCount,
+                conflictCount,
                 failures.sum(),
                 late.sum(),
-                total.getTotalCount() - answered,
+                total.getTotalCount() - completed,
                 firstFailure.get(),
                 elapsed,
                 Latencies.of(total),

@@ -1,10 +1,10 @@
 package io.flaredb.bench.load;
 
-/** What an operation that did not fail came to. */
+/** The outcome of an operation that completed without an exception. */
 enum OperationResult {
     DONE,
-    /** A swap met another version. */
+    /** A CAS operation found a different version. */
     CONFLICT,
-    /** What had been written before was not there: a failure of what is measured. */
+    /** A preloaded key was not found. This counts as a failure of the target. */
     MISSING
 }

@@ -15,10 +15,13 @@ import java.util.function.IntConsumer;
 import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
 
-/** Writes the keys that a workload needs, once for all loads on a target. */
+/**
+ * Writes the keys that a workload needs before it runs. Keys are written once and reused by later
+ * loads.
+ */
 final class Preloader {
     private static final int BATCH_BYTES = 256 * 1024;
-    private static final int MOST_BATCH_KEYS = 1_000;
+    private static final int MAX_BATCH_KEYS = 1_000;
     private static final int BATCHES_IN_FLIGHT = 8;
     private static final int SWAPS_IN_FLIGHT = 256;
 
@@ -30,26 +33,26 @@ final class Preloader {
     Preloader(Target target, KeySpace space, DataSet set) {
         this.target = target;
         this.space = space;
-        this.batchKeys = Math.clamp(BATCH_BYTES / set.valueBytes(), 1, MOST_BATCH_KEYS);
+        this.batchKeys = Math.clamp(BATCH_BYTES / set.valueBytes(), 1, MAX_BATCH_KEYS);
     }
 
     void prepare(Workload workload, ProgressListener progress) throws InterruptedException {
         IntConsumer written = keys -> progress.prepared(workload, keys, space.keys());
         switch (workload) {
-            case PUT, GET, GET_STALE, SCAN -> rawKeys(written);
-            case CAS -> versions(written);
+            case PUT, GET, GET_STALE, SCAN -> loadRawKeys(written);
+            case CAS -> loadVersions(written);
             case MIXED -> {
-                rawKeys(written);
-                versions(written);
+                loadRawKeys(written);
+                loadVersions(written);
             }
             case CAS_CONTENDED, TSO -> {}
         }
     }
 
-    private void rawKeys(IntConsumer written) throws InterruptedException {
+    private void loadRawKeys(IntConsumer written) throws InterruptedException {
         if (!rawKeysWritten) {
             int batches = (space.keys() - 1) / batchKeys + 1;
-            each(
+            runSteps(
                     batches,
                     BATCHES_IN_FLIGHT,
                     number -> {
@@ -70,10 +73,10 @@ final class Preloader {
         return target.putAll(entries);
     }
 
-    /** Finds out the versions that are not known, and creates what is absent. */
-    private void versions(IntConsumer written) throws InterruptedException {
+    /** Reads all unknown versions and creates the missing CAS keys. */
+    private void loadVersions(IntConsumer written) throws InterruptedException {
         space.trackVersions();
-        each(
+        runSteps(
                 space.keys(),
                 SWAPS_IN_FLIGHT,
                 key -> {
@@ -95,8 +98,11 @@ final class Preloader {
                 .thenAccept(version -> space.setVersion(key, version));
     }
 
-    /** Runs numbered steps, so many at a time, until all have ended or one has failed. */
-    private static void each(int steps, int inFlight, IntFunction<CompletableFuture<?>> step)
+    /**
+     * Runs the steps with at most {@code inFlight} at a time, until all have completed or one has
+     * failed.
+     */
+    private static void runSteps(int steps, int inFlight, IntFunction<CompletableFuture<?>> step)
             throws InterruptedException {
         Semaphore free = new Semaphore(inFlight);
         AtomicReference<@Nullable Throwable> failed = new AtomicReference<>();
@@ -104,7 +110,7 @@ final class Preloader {
             free.acquire();
             var _ =
                     step.apply(i)
-                            .whenComplete((answer, failure) -> {
+                            .whenComplete((result, failure) -> {
                                 if (failure != null) {
                                     failed.compareAndSet(null, failure);
                                 }
@@ -122,7 +128,7 @@ final class Preloader {
         }
     }
 
-    /** What a future failed with, without what later stages wrapped around it. */
+    /** Unwraps the {@link CompletionException}s around a failure. */
     static Throwable causeOf(Throwable failure) {
         Throwable cause = failure;
         while (cause instanceof CompletionException && cause.getCause() != null) {

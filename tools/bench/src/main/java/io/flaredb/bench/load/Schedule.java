@@ -3,21 +3,23 @@ package io.flaredb.bench.load;
 import java.util.concurrent.TimeUnit;
 
 /**
- * When the operations of a fixed rate ought to begin, whatever becomes of those before them: that
- * is what their latency counts from. Counting from when they really began would leave out the
- * waiting that a slow answer causes for all that are behind it ("coordinated omission").
+ * The intended start times of the operations of a fixed-rate load.
  *
- * @param originNanos when the first begins, of {@link System#nanoTime()}
- * @param endNanos none begins at or after it
- * @param perSecond at least 1
+ * <p>Latency is measured from these times. Measuring from the actual start would omit the delay
+ * that a slow response causes for the operations behind it (coordinated omission).
+ *
+ * @param originNanos the start time of the first operation, as a {@link System#nanoTime()} value
+ * @param endNanos the exclusive end of the schedule
+ * @param perSecond the rate, at least 1
  */
 record Schedule(long originNanos, long endNanos, int perSecond) {
     private static final long SECOND = TimeUnit.SECONDS.toNanos(1);
 
     /**
-     * Rounded for each by itself, so that no error adds up.
+     * Returns an operation's start time. Each is computed independently, so rounding errors do not
+     * accumulate.
      *
-     * @param number from 0
+     * @param number the operation's zero-based index
      */
     long startNanos(long number) {
         long seconds = number / perSecond;
@@ -25,11 +27,11 @@ record Schedule(long originNanos, long endNanos, int perSecond) {
         return originNanos + seconds * SECOND + within;
     }
 
-    /** How many there are before the end. */
+    /** Returns the number of operations that start before the end. */
     long operations() {
         long length = endNanos - originNanos;
         long whole = length / SECOND * perSecond;
-        // The least number whose start is at the end or behind it.
+        // Round up to the first operation that starts at or after the end.
         long rest = length % SECOND * perSecond;
         return whole + (rest + SECOND - 1) / SECOND;
     }

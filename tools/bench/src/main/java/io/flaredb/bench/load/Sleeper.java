@@ -2,14 +2,14 @@ package io.flaredb.bench.load;
 
 import java.util.concurrent.locks.LockSupport;
 
-/** Waits for a time to come. */
+/** Interruptible waits with nanosecond resolution. */
 final class Sleeper {
     private Sleeper() {}
 
     /**
-     * Waits until {@link System#nanoTime()} has come to {@code nanos}.
+     * Waits until {@link System#nanoTime()} reaches {@code nanos}.
      *
-     * @throws InterruptedException if the thread is interrupted meanwhile
+     * @throws InterruptedException if the thread is interrupted
      */
     static void until(long nanos) throws InterruptedException {
         for (long left = nanos - System.nanoTime(); left > 0; left = nanos - System.nanoTime()) {
@@ -17,7 +17,7 @@ final class Sleeper {
         }
     }
 
-    /** Waits about that long, perhaps shorter. */
+    /** Waits for approximately {@code nanos}. May return early. */
     static void forNanos(long nanos) throws InterruptedException {
         LockSupport.parkNanos(nanos);
         if (Thread.interrupted()) {

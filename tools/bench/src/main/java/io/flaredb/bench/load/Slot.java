@@ -10,16 +10,16 @@ import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * One of the places for operations that a load has: it holds one operation at a time.
+ * One unit of a load's concurrency: runs one operation at a time.
  *
- * <p>Versioned keys are divided among the places, so that the swaps of {@link Workload#CAS} never
- * meet. Not thread-safe; each operation happens after the one before was answered.
+ * <p>CAS keys are partitioned among the slots, so {@link Workload#CAS} never causes conflicts. Not
+ * thread-safe; each operation starts after the previous one has completed.
  */
 final class Slot {
     static final int SCAN_ENTRIES = 100;
 
-    private static final int GETS_OF_100 = 50;
-    private static final int PUTS_OF_100 = 45;
+    private static final int GET_PERCENT = 50;
+    private static final int PUT_PERCENT = 45;
 
     private final int client;
     private final Target target;
@@ -31,9 +31,11 @@ final class Slot {
     private final SplittableRandom random;
 
     /**
-     * @param clients among which the places are dealt out in turn
-     * @param number of this place, from 0
-     * @param slots how many there are
+     * Creates a slot.
+     *
+     * @param clients the clients, which are assigned to slots round-robin
+     * @param number this slot's zero-based index
+     * @param slots the total number of slots
      */
     Slot(
             List<? extends Target> clients,
@@ -52,12 +54,12 @@ final class Slot {
         this.random = random;
     }
 
-    /** Which of the clients its operations go through, from 0. */
+    /** Returns the index of the client that this slot uses. */
     int client() {
         return client;
     }
 
-    /** Begins the next operation. Throws nothing. */
+    /** Starts the next operation. Failures are reported through the future and never thrown. */
     CompletableFuture<OperationResult> begin() {
         try {
             return operation();
@@ -70,7 +72,7 @@ final class Slot {
         return switch (workload) {
             case PUT -> put();
             case GET -> get();
-            case GET_STALE -> target.getStale(anyKey()).thenApply(Slot::found);
+            case GET_STALE -> target.getStale(randomKey()).thenApply(Slot::found);
             case CAS -> swap();
             case CAS_CONTENDED -> contendedSwap();
             case SCAN -> scan();
@@ -80,11 +82,11 @@ final class Slot {
     }
 
     private CompletableFuture<OperationResult> put() {
-        return target.put(anyKey(), space.value(random)).thenApply(done -> OperationResult.DONE);
+        return target.put(randomKey(), space.value(random)).thenApply(done -> OperationResult.DONE);
     }
 
     private CompletableFuture<OperationResult> get() {
-        return target.get(anyKey()).thenApply(Slot::found);
+        return target.get(randomKey()).thenApply(Slot::found);
     }
 
     private static OperationResult found(boolean found) {
@@ -99,18 +101,18 @@ final class Slot {
     }
 
     private CompletableFuture<OperationResult> mixed() {
-        int drawn = random.nextInt(100);
-        if (drawn < GETS_OF_100) {
+        int percent = random.nextInt(100);
+        if (percent < GET_PERCENT) {
             return get();
         }
-        return drawn < GETS_OF_100 + PUTS_OF_100 ? put() : swap();
+        return percent < GET_PERCENT + PUT_PERCENT ? put() : swap();
     }
 
     private CompletableFuture<OperationResult> swap() {
         int key = number + random.nextInt(ownKeys) * slots;
         Bytes name = DataSet.key(key);
         Bytes value = space.value(random);
-        // Not known after a failure: the read is then part of the swap.
+        // The version is unknown after a failure, so the operation includes a read.
         CompletableFuture<OptionalLong> swapped =
                 space.isVersionKnown(key)
                         ? target.swap(name, space.version(key), value)
@@ -139,7 +141,7 @@ final class Slot {
         return version.isPresent() ? OperationResult.DONE : OperationResult.CONFLICT;
     }
 
-    private Bytes anyKey() {
+    private Bytes randomKey() {
         return DataSet.key(random.nextInt(space.keys()));
     }
 }

@@ -3,19 +3,20 @@ package io.flaredb.bench.load;
 import java.util.ArrayDeque;
 
 /**
- * Tells when throughput has become steady: when the mean of the last windows differs by less than
- * 5% from the mean of those before them. Two spans are compared rather than single windows, since
- * one compaction or one slow fsync moves a single window by more than that for as long as one
- * looks.
+ * Detects steady throughput: the mean of the latest span of windows differs by less than 5% from
+ * the mean of the preceding span. Single windows are not compared, because one compaction or slow
+ * fsync changes a window by more than that even in steady state.
  */
 final class SteadyStateDetector {
-    private static final double MOST_CHANGE = 0.05;
+    private static final double MAX_CHANGE = 0.05;
 
     private final int span;
     private final ArrayDeque<Double> last = new ArrayDeque<>();
 
     /**
-     * @param span windows in each of the two means, at least 1
+     * Creates a detector.
+     *
+     * @param span the number of windows in each span, at least 1
      */
     SteadyStateDetector(int span) {
         this.span = span;
@@ -34,6 +35,6 @@ final class SteadyStateDetector {
         }
         double before = last.stream().limit(span).mapToDouble(each -> each).sum();
         double after = last.stream().skip(span).mapToDouble(each -> each).sum();
-        return before > 0 && Math.abs(after - before) / before < MOST_CHANGE;
+        return before > 0 && Math.abs(after - before) / before < MAX_CHANGE;
     }
 }

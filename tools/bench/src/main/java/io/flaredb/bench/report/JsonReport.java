@@ -147,7 +147,8 @@ public final class JsonReport {
                 options.inFlight(),
                 rate(options),
                 summary.runs(),
-                new ThroughputJson(median.perSecond(), summary.least(), summary.most()),
+                new ThroughputJson(
+                        median.perSecond(), summary.minPerSecond(), summary.maxPerSecond()),
                 toJson(median.latencies()),
                 summary.failures(),
                 summary.notSent());

@@ -5,20 +5,20 @@ import java.lang.management.ManagementFactory;
 import java.util.List;
 
 /**
- * Where a load ran; without it no figure means anything.
+ * The hardware and JVM that ran a benchmark, which are needed to interpret its results.
  *
- * @param cores that this process may use
- * @param memoryBytes of the machine, or of the container
- * @param os name, version and architecture
- * @param jvm name and version of the one that made the load
- * @param jvmFlags what that one was started with
+ * @param cores the number of CPU cores available to this process
+ * @param memoryBytes the memory of the machine or container
+ * @param os the name, version and architecture of the operating system
+ * @param jvm the name and version of the load generator's JVM
+ * @param jvmFlags the command-line flags of that JVM
  */
 public record Machine(int cores, long memoryBytes, String os, String jvm, List<String> jvmFlags) {
     public Machine {
         jvmFlags = List.copyOf(jvmFlags);
     }
 
-    /** This machine, and this process's JVM. */
+    /** Describes the current machine and JVM. */
     public static Machine here() {
         var system = ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
         return new Machine(

@@ -13,12 +13,14 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.text.DecimalFormat;
 import java.text.DecimalFormatSymbols;
+import java.util.Collection;
 import java.util.List;
 import java.util.Locale;
 import javax.imageio.ImageIO;
 import org.knowm.xchart.BitmapEncoder;
 import org.knowm.xchart.XYChart;
 import org.knowm.xchart.XYChartBuilder;
+import org.knowm.xchart.XYSeries;
 import org.knowm.xchart.style.markers.SeriesMarkers;
 
 /**
@@ -46,7 +48,8 @@ public final class PlotReport {
         try {
             graphics.getFontMetrics();
         } catch (RuntimeException | LinkageError | InternalError e) { // AWT can throw any of these
-            throw new IOException("Java finds no fonts here: install fontconfig and a font", e);
+            throw new IOException(
+                    "no fonts are available for the plot; install fontconfig and a font", e);
         } finally {
             graphics.dispose();
         }
@@ -88,6 +91,8 @@ public final class PlotReport {
                     curve.stream().map(point -> nines(point.percentile())).toList(),
                     curve.stream().map(point -> point.latency().toNanos() / 1e3).toList());
         }
+        extendToWholeDecades(throughput);
+        extendToWholeDecades(latency);
         ByteArrayOutputStream png = new ByteArrayOutputStream();
         BitmapEncoder.saveBitmap(
                 List.of(throughput, latency), 2, 1, png, BitmapEncoder.BitmapFormat.PNG);
@@ -123,6 +128,16 @@ public final class PlotReport {
                 .setMarker(x.size() == 1 ? SeriesMarkers.CIRCLE : SeriesMarkers.NONE)
                 .setMarkerColor(color)
                 .setLineColor(color);
+    }
+
+    /** XChart labels only powers of ten, so a narrower y-axis could have no labels at all. */
+    private static void extendToWholeDecades(XYChart chart) {
+        Collection<XYSeries> series = chart.getSeriesMap().values();
+        double min = series.stream().mapToDouble(XYSeries::getYMin).min().orElse(1);
+        double max = series.stream().mapToDouble(XYSeries::getYMax).max().orElse(1);
+        chart.getStyler()
+                .setYAxisMin(Math.pow(10, Math.floor(Math.log10(min))))
+                .setYAxisMax(Math.pow(10, Math.floor(Math.log10(max)) + 1));
     }
 
     /** Maps a percentile to its number of nines: p90 to 1, p99 to 2, and so on. */

@@ -10,12 +10,12 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * All loads of one run on one target.
+ * The results of all loads in one benchmark run against one target.
  *
- * @param started when the run began
- * @param target its {@link io.flaredb.bench.Target#name()}
- * @param clients how many the operations in flight were dealt out among
- * @param results in the order in which they ran; where a load ran several times, each time
+ * @param started the start time of the run
+ * @param target the target's {@link io.flaredb.bench.Target#name()}
+ * @param clients the number of clients that shared the in-flight operations
+ * @param results every execution of every load, in chronological order
  */
 public record Report(
         Instant started,
@@ -28,7 +28,7 @@ public record Report(
         results = List.copyOf(results);
     }
 
-    /** One of each load, however often it ran; in the order in which they first ran. */
+    /** Returns one summary per distinct load, in order of first execution. */
     public List<Summary> summaries() {
         Map<LoadOptions, List<LoadResult>> byLoad = new LinkedHashMap<>();
         for (LoadResult result : results) {

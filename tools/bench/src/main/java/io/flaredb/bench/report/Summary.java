@@ -7,30 +7,31 @@ import java.util.DoubleSummaryStatistics;
 import java.util.List;
 
 /**
- * What a load came to that ran once or more.
+ * Summarizes repeated runs of the same load.
  *
- * @param median the run of median throughput, at a fixed rate of median p99; of an even number the
- *     slower of the two
- * @param least operations per second of the slowest run
- * @param most operations per second of the fastest run
- * @param failures operations that failed, of all runs
- * @param notSent operations that were not sent, of all runs
- * @param runs how many there were
+ * @param median the run with the median throughput or, at a fixed rate, the median p99; for an even
+ *     number of runs, the slower of the middle two
+ * @param minPerSecond the lowest throughput, in operations per second
+ * @param maxPerSecond the highest throughput, in operations per second
+ * @param failures the failed operations of all runs
+ * @param notSent the unsent operations of all runs
+ * @param runs the number of runs
  */
 public record Summary(
-        LoadResult median, double least, double most, long failures, long notSent, int runs) {
-    /** At a fixed rate throughput is that rate, or nearly: only latencies tell runs apart. */
+        LoadResult median,
+        double minPerSecond,
+        double maxPerSecond,
+        long failures,
+        long notSent,
+        int runs) {
+    /** Fixed-rate runs have nearly identical throughput, so they are ordered by latency. */
     private static final Comparator<LoadResult> SLOWEST_FIRST =
             Comparator.comparing((LoadResult run) ->
                             run.options().isFixedRate() ? run.latencies().p99() : Duration.ZERO)
                     .reversed()
                     .thenComparingDouble(LoadResult::perSecond);
 
-    /**
-     * Sums up runs of the same load.
-     *
-     * @param runs at least one
-     */
+    /** Summarizes one or more runs. */
     static Summary of(List<LoadResult> runs) {
         List<LoadResult> sorted = runs.stream().sorted(SLOWEST_FIRST).toList();
         DoubleSummaryStatistics perSecond =

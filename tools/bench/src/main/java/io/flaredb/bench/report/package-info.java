@@ -1,7 +1,7 @@
 /**
- * What came of loads, for people and programs: {@link io.flaredb.bench.report.Report} holds it,
- * {@link io.flaredb.bench.report.JsonReport} and {@link io.flaredb.bench.report.PlotReport} write
- * it. No thread owns anything here: all of it is values.
+ * Benchmark reports. {@link io.flaredb.bench.report.Report} holds the results; {@link
+ * io.flaredb.bench.report.JsonReport} and {@link io.flaredb.bench.report.PlotReport} write them.
+ * All types are immutable or stateless.
  */
 @NullMarked
 package io.flaredb.bench.report;

@@ -16,10 +16,10 @@ import site.ycsb.DBException;
 import site.ycsb.Status;
 
 /**
- * What both bindings share. The property {@code flaredb.pd} says where PD is. A table's name goes
- * before the key, with a colon between them.
+ * Base class of the YCSB bindings. The property {@code flaredb.pd} gives the placement driver's
+ * address. Keys are stored as {@code table:key}.
  */
-@SuppressWarnings("NonApiType") // the signatures are those of YCSB
+@SuppressWarnings("NonApiType") // YCSB defines these signatures.
 abstract class Binding extends DB {
     private static final String PD = "flaredb.pd";
     private static final String DEFAULT_PD = "127.0.0.1:2379";
@@ -31,7 +31,7 @@ abstract class Binding extends DB {
         String pd = getProperties().getProperty(PD, DEFAULT_PD);
         try {
             db = SharedClient.acquire(pd);
-        } catch (FlareDbException e) { // which YCSB would not report
+        } catch (FlareDbException e) { // YCSB reports only DBException.
             throw new DBException("cannot connect to " + pd, e);
         }
     }
@@ -44,10 +44,10 @@ abstract class Binding extends DB {
         }
     }
 
-    /** The client; there is one between {@link #init()} and {@link #cleanup()}. */
+    /** Returns the client. Valid between {@link #init()} and {@link #cleanup()}. */
     final FlareDb db() {
         if (db == null) {
-            throw new IllegalStateException("used before init");
+            throw new IllegalStateException("the binding is not initialized");
         }
         return db;
     }
@@ -56,17 +56,19 @@ abstract class Binding extends DB {
         return Bytes.utf8(table + ':' + key);
     }
 
-    /** The first key behind a table: a semicolon is what follows a colon. */
+    /** Returns the exclusive end of a table's key range. In ASCII, ';' follows ':'. */
     static Bytes end(String table) {
         return Bytes.utf8(table + ';');
     }
 
     /**
-     * Runs an operation, and says on stderr why it failed if it did, since YCSB only counts.
-     * Whatever is thrown is a failure: YCSB would end the thread and count nothing. Only if nobody
-     * answers until the timeout the process ends, with 1: each operation left would wait as long.
+     * Runs an operation and converts any exception to {@link Status#ERROR}, because YCSB would
+     * otherwise terminate the thread without counting the failure. The cause is printed to stderr.
      *
-     * @param operation gives whether it found what it was asked for
+     * <p>If the cluster is unavailable, the process exits with code 1, because every remaining
+     * operation would also wait for the full timeout.
+     *
+     * @param operation returns whether the record was found
      */
     static Status attempt(Supplier<Boolean> operation) {
         try {

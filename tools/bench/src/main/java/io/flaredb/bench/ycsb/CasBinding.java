@@ -16,11 +16,12 @@ import site.ycsb.ByteIterator;
 import site.ycsb.Status;
 
 /**
- * YCSB on FlareDB's versioned key space. An update reads the record and swaps it on the version it
- * read, again if another was faster, so that none is lost. An insert creates; where the key is
- * there already it replaces what it finds, for YCSB may load the same keys twice.
+ * The YCSB binding for FlareDB's CAS keys.
+ *
+ * <p>An update is a read followed by a compare-and-swap that is retried on conflict, so no update
+ * is lost. An insert overwrites an existing key, because YCSB may load the same keys twice.
  */
-@SuppressWarnings("NonApiType") // the signatures are those of YCSB
+@SuppressWarnings("NonApiType") // YCSB defines these signatures.
 public final class CasBinding extends Binding {
     @Override
     public Status read(

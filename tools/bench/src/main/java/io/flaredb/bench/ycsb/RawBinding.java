@@ -14,10 +14,12 @@ import site.ycsb.ByteIterator;
 import site.ycsb.Status;
 
 /**
- * YCSB on FlareDB's raw key space. An update of some fields reads the record and writes it whole,
- * and two at once may lose one, as on any store of plain puts; one of all fields only writes.
+ * The YCSB binding for FlareDB's raw keys.
+ *
+ * <p>A partial update reads the record and writes it back, so concurrent updates can be lost, as in
+ * any store with unconditional puts. An update of all fields is a single put.
  */
-@SuppressWarnings("NonApiType") // the signatures are those of YCSB
+@SuppressWarnings("NonApiType") // YCSB defines these signatures.
 public final class RawBinding extends Binding {
     private static final String WRITE_ALL_FIELDS = "writeallfields";
 

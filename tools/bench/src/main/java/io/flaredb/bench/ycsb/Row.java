@@ -13,19 +13,19 @@ import site.ycsb.ByteArrayByteIterator;
 import site.ycsb.ByteIterator;
 
 /**
- * The fields of a record as one value: {@code [u16 name size][name][u32 value size][value]} for
- * each, big-endian.
+ * Encodes the fields of a YCSB record as one value. Each field is {@code [u16 name size][name][u32
+ * value size][value]}, big-endian.
  */
 final class Row {
     private final Map<String, byte[]> fields = new LinkedHashMap<>();
 
-    /** No fields yet. */
+    /** Creates an empty row. */
     Row() {}
 
     /**
-     * The fields of a stored value.
+     * Decodes a stored value.
      *
-     * @throws IllegalArgumentException if it is none that {@link #encode()} made
+     * @throws IllegalArgumentException if the value was not produced by {@link #encode()}
      */
     Row(Bytes stored) {
         ByteBuffer bytes = ByteBuffer.wrap(stored.unsafeArray());
@@ -35,23 +35,23 @@ final class Row {
                 bytes.get(name);
                 int size = bytes.getInt();
                 if (size < 0 || size > bytes.remaining()) {
-                    throw new IllegalArgumentException("not a row: " + stored);
+                    throw new IllegalArgumentException("malformed row: " + stored);
                 }
                 byte[] value = new byte[size];
                 bytes.get(value);
                 fields.put(new String(name, StandardCharsets.UTF_8), value);
             }
         } catch (BufferUnderflowException e) {
-            throw new IllegalArgumentException("not a row: " + stored, e);
+            throw new IllegalArgumentException("malformed row: " + stored, e);
         }
     }
 
-    /** Sets fields, in place of those of the same name. Uses {@code values} up. */
+    /** Adds or overwrites fields. Consumes the iterators in {@code values}. */
     void set(Map<String, ByteIterator> values) {
         values.forEach((name, value) -> fields.put(name, value.toArray()));
     }
 
-    /** The same with the fields of {@code other} in place of those of the same name. */
+    /** Adds or overwrites the fields of {@code other} and returns this row. */
     Row with(Row other) {
         fields.putAll(other.fields);
         return this;
@@ -77,9 +77,9 @@ final class Row {
     }
 
     /**
-     * Hands fields over as YCSB wants them.
+     * Returns fields in YCSB's representation.
      *
-     * @param wanted null: all
+     * @param wanted the field names, or null for all fields
      */
     Map<String, ByteIterator> select(@Nullable Set<String> wanted) {
         Map<String, ByteIterator> selected = new HashMap<>();

@@ -5,9 +5,9 @@ import io.flaredb.client.FlareDbOptions;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
-/** The one client of all bindings in this process, open while there is one that uses it. */
+/** The reference-counted FlareDB client that all bindings in this process share. */
 final class SharedClient {
-    /** Long: all of YCSB's threads begin at once, in a JVM that has just started. */
+    /** Generous, because all YCSB threads start at once in a cold JVM. */
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     private static final Object LOCK = new Object();

@@ -1,7 +1,8 @@
 /**
- * FlareDB as a database of <a href="https://github.com/brianfrankcooper/YCSB">YCSB</a> 0.17.0:
- * {@link io.flaredb.bench.ycsb.RawBinding} and {@link io.flaredb.bench.ycsb.CasBinding}, run by
- * {@code scripts/ycsb.sh}. Each of YCSB's threads has a binding of its own; they share one client.
+ * Bindings for <a href="https://github.com/brianfrankcooper/YCSB">YCSB</a> 0.17.0, run by {@code
+ * scripts/ycsb.sh}: {@link io.flaredb.bench.ycsb.RawBinding} and {@link
+ * io.flaredb.bench.ycsb.CasBinding}. Each YCSB thread has its own binding, and all bindings share
+ * one client.
  */
 @NullMarked
 package io.flaredb.bench.ycsb;

@@ -17,12 +17,12 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(120)
 class BaselineRunnerTest {
     @Test
-    void measuresEachAndLeavesNothingBehind(@TempDir Path folder) throws Exception {
+    void measuresEveryBaselineAndDeletesItsFiles(@TempDir Path directory) throws Exception {
         Duration shortTime = Duration.ofMillis(100);
         List<Measured> measured = new ArrayList<>();
 
         BaselineRunner.measure(
-                folder,
+                directory,
                 new DataSet(200, 16, 128, 1),
                 List.of(2, 16),
                 new WarmUp(shortTime, shortTime),
@@ -48,6 +48,6 @@ class BaselineRunnerTest {
                     assertThat(each.result().conflicts()).isZero();
                     assertThat(each.result().operations()).isPositive();
                 });
-        assertThat(folder).isEmptyDirectory();
+        assertThat(directory).isEmptyDirectory();
     }
 }

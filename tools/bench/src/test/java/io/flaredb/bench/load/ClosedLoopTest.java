@@ -48,8 +48,8 @@ class ClosedLoopTest {
                     measurement);
 
     @Test
-    void anOutageThatLastsUntilTheEndIsCounted() throws Exception {
-        LoadResult result = resultOfWhatEndsLate(ManualTarget::fail);
+    void countsFailuresThatCompleteAfterMeasurement() throws Exception {
+        LoadResult result = runWithLateCompletion(ManualTarget::fail);
 
         assertThat(result.failures()).isEqualTo(IN_FLIGHT);
         assertThat(result.firstFailure()).contains("an outage");
@@ -57,8 +57,8 @@ class ClosedLoopTest {
     }
 
     @Test
-    void aLateAnswerIsPartOfTheLatenciesAndNotOfTheThroughput() throws Exception {
-        LoadResult result = resultOfWhatEndsLate(ManualTarget::release);
+    void countsLateResponseInLatencyButNotThroughput() throws Exception {
+        LoadResult result = runWithLateCompletion(ManualTarget::release);
 
         assertThat(result.operations()).isZero();
         assertThat(result.late()).isEqualTo(IN_FLIGHT);
@@ -66,21 +66,23 @@ class ClosedLoopTest {
     }
 
     @Test
-    void dealsOperationsOutAmongClientsAndHasTheLatenciesOfAll() throws Exception {
-        LoadResult result = resultOfWhatEndsLate(ManualTarget::release);
+    void distributesOperationsAcrossClientsAndMergesResults() throws Exception {
+        LoadResult result = runWithLateCompletion(ManualTarget::release);
 
         assertThat(clients).extracting(ManualTarget::begun).containsExactly(2, 1);
         assertThat(result.operations() + result.late()).isEqualTo(IN_FLIGHT);
     }
 
-    /** All operations are under way when the loop is told to end. */
-    private LoadResult resultOfWhatEndsLate(Consumer<ManualTarget> lateEnd) throws Exception {
+    /**
+     * Ends the loop while all operations are in flight, then completes them with {@code complete}.
+     */
+    private LoadResult runWithLateCompletion(Consumer<ManualTarget> complete) throws Exception {
         loop.start();
         await().atMost(DEADLINE).until(() -> begun() == IN_FLIGHT);
         loop.measure(System.nanoTime());
         CompletableFuture<Void> end = CompletableFuture.runAsync(this::end);
         await().atMost(DEADLINE).until(loop::isOver);
-        clients.forEach(lateEnd);
+        clients.forEach(complete);
         end.get(DEADLINE.toSeconds(), TimeUnit.SECONDS);
 
         assertThat(begun()).isEqualTo(IN_FLIGHT);

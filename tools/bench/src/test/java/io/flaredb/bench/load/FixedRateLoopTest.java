@@ -33,35 +33,35 @@ class FixedRateLoopTest {
     private final ManualTarget target = new ManualTarget();
     private final Measurement measurement = new Measurement(1);
 
-    // Each measures before it starts, so that no warm-up takes the places.
+    // The tests call measure() before start(), so that no warm-up operation occupies a slot.
 
     @Test
-    void aStallCountsForEachOperationThatWasDueMeanwhile() throws Exception {
+    void stallAddsLatencyToEveryOperationThatWasDue() throws Exception {
         FixedRateLoop loop = loop(2, 1_000);
         long start = System.nanoTime();
         loop.measure(start + TimeUnit.MILLISECONDS.toNanos(400));
         loop.start();
-        // Two are under way; the others that are due wait, and are not left out.
+        // Two operations are in flight. The others that are due are queued, not dropped.
         await().atMost(DEADLINE).until(() -> System.nanoTime() - start > 200_000_000);
         assertThat(target.begun()).isLessThanOrEqualTo(2);
         target.release();
         loop.end();
 
         LoadResult result = result(loop);
-        // However late the release was, all 400 (less what is begun ahead) are accounted for.
+        // All 400 operations, minus the start delay, are accounted for regardless of timing.
         assertThat(result.operations() + result.late() + result.notSent()).isBetween(300L, 400L);
-        // The operations due in the first 100 ms alone, a quarter, waited 100 ms or more.
+        // The first quarter of the operations waited at least 100 ms.
         assertThat(result.latencies().p90()).isGreaterThan(Duration.ofMillis(100));
     }
 
     @Test
-    void whatIsNotSentByTheEndCountsWithWhatItHasWaited() throws Exception {
+    void recordsQueueingTimeOfUnsentOperations() throws Exception {
         FixedRateLoop loop = loop(1, 1_000);
         loop.measure(System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(200));
         loop.start();
         await().atMost(DEADLINE).until(() -> target.begun() == 1 && loop.isOver());
         CompletableFuture<Void> end = CompletableFuture.runAsync(() -> end(loop));
-        assertThat(end).isNotDone(); // it waits for the operation that is under way
+        assertThat(end).isNotDone(); // It waits for the in-flight operation.
         target.release();
         end.get(DEADLINE.toSeconds(), TimeUnit.SECONDS);
 
@@ -71,7 +71,7 @@ class FixedRateLoopTest {
     }
 
     @Test
-    void whatIsAnsweredAfterTheEndIsNoPartOfTheThroughput() throws Exception {
+    void excludesLateResponseFromThroughput() throws Exception {
         FixedRateLoop loop = loop(1, 1_000);
         loop.measure(System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(200));
         loop.start();
@@ -88,7 +88,7 @@ class FixedRateLoopTest {
     }
 
     @Test
-    void whatTheTargetDoesNotSupportCountsAsFailed() throws Exception {
+    void countsUnsupportedOperationAsFailure() throws Exception {
         LoadRunner runner = new LoadRunner(target, new DataSet(100, 4, 8, 1));
         LoadOptions timestamps =
                 new LoadOptions(Workload.TSO, 1, 1_000, OPTIONS.warmUp(), OPTIONS.duration());
@@ -97,7 +97,7 @@ class FixedRateLoopTest {
 
         assertThat(result.operations()).isZero();
         assertThat(result.failures()).isPositive();
-        assertThat(result.firstFailure()).contains("held was asked for what it does not support");
+        assertThat(result.firstFailure()).contains("manual does not support this operation");
     }
 
     private static void end(FixedRateLoop loop) {

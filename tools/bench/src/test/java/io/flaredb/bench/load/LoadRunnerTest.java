@@ -33,7 +33,7 @@ class LoadRunnerTest {
 
     @ParameterizedTest
     @EnumSource(Workload.class)
-    void countsWhatWasAnswered(Workload workload) throws Exception {
+    void measuresEveryWorkload(Workload workload) throws Exception {
         LoadResult result = run(closedLoop(workload, 4));
 
         assertThat(result.firstFailure()).isNull();
@@ -48,7 +48,7 @@ class LoadRunnerTest {
     }
 
     @Test
-    void swapsOfOwnKeysMeetNoConflict() throws Exception {
+    void uncontendedCasHasNoConflicts() throws Exception {
         try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
             LoadRunner runner = new LoadRunner(new FlareDbTarget(db), SET);
             LoadResult first = runner.run(closedLoop(Workload.CAS, 3), ProgressListener.NONE);
@@ -60,14 +60,14 @@ class LoadRunnerTest {
             for (var entry : db.cas().scan(KeyRange.ALL)) {
                 versions += entry.version();
             }
-            // The warm-ups swapped too.
+            // The warm-ups also increment versions.
             assertThat(versions).isGreaterThanOrEqualTo(SET.keys() + first.operations());
             assertThat(db.cas().get(Bytes.utf8("bench-0000000099"))).isPresent();
         }
     }
 
     @Test
-    void contendedSwapsThatTookPlaceAreTheVersionsOfTheirKeys() throws Exception {
+    void countsOnlySuccessfulContendedCas() throws Exception {
         try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
             LoadRunner runner = new LoadRunner(new FlareDbTarget(db), SET);
             LoadResult result =
@@ -83,7 +83,7 @@ class LoadRunnerTest {
     }
 
     @Test
-    void aGetThatFindsNoBytesHasFailed() throws Exception {
+    void countsEmptyValueAsFailure() throws Exception {
         try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
             LoadRunner runner = new LoadRunner(new FlareDbTarget(db), SET);
             assertThat(runner.run(closedLoop(Workload.GET, 4), ProgressListener.NONE).failures())
@@ -99,7 +99,7 @@ class LoadRunnerTest {
     }
 
     @Test
-    void aScanThatFindsNotAllThatWasWrittenHasFailed() throws Exception {
+    void countsIncompleteScanAsFailure() throws Exception {
         try (FlareDb db = FlareDb.openEmbedded(dataDir)) {
             LoadRunner runner = new LoadRunner(new FlareDbTarget(db), SET);
             assertThat(runner.run(closedLoop(Workload.SCAN, 4), ProgressListener.NONE).failures())
@@ -119,24 +119,24 @@ class LoadRunnerTest {
         LoadResult result = run(options);
 
         assertThat(result.failures()).isZero();
-        // However slow the machine is, each operation of the schedule is accounted for.
+        // Every scheduled operation is accounted for, regardless of machine speed.
         assertThat(result.operations() + result.late() + result.notSent()).isBetween(90L, 100L);
     }
 
     @Test
-    void aSwapNeedsAKeyForEachOperationUnderWay() {
+    void rejectsInFlightAboveKeyCount() {
         assertThatThrownBy(() -> run(closedLoop(Workload.PUT, 101)))
-                .hasMessage("in-flight is 101 with 100 keys: allowed are 1 to the number of keys");
+                .hasMessage("in-flight is 101; it must not exceed the key count, 100");
     }
 
     @ParameterizedTest
     @CsvSource({"0, 250", "249, 250", "250, 500", "251, 500", "749, 750", "750, 1100", "999, 1100"})
-    void endsWindowsAtMultiplesAndJoinsAShortRestToTheLast(long passed, long end) {
+    void alignsWindowsAndMergesRemainderIntoLast(long passed, long end) {
         assertThat(LoadRunner.windowEnd(passed, 250, 1_100)).isEqualTo(end);
     }
 
     @Test
-    void tellsHowManyKeysAreWritten() throws Exception {
+    void reportsPreloadProgress() throws Exception {
         List<Integer> written = new ArrayList<>();
         ProgressListener progress =
                 new ProgressListener() {
@@ -144,8 +144,8 @@ class LoadRunnerTest {
                     public void preparing(Workload workload) {}
 
                     @Override
-                    public void prepared(Workload workload, int keys, int of) {
-                        assertThat(of).isEqualTo(SET.keys());
+                    public void prepared(Workload workload, int keys, int total) {
+                        assertThat(total).isEqualTo(SET.keys());
                         written.add(keys);
                     }
 

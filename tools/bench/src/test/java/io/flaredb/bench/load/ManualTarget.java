@@ -7,18 +7,18 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** A store in memory that answers puts when it is told to, and knows nothing else. */
+/** A fake target that supports only puts and holds them until the test completes them. */
 final class ManualTarget implements Target {
     private final Queue<CompletableFuture<?>> held = new ConcurrentLinkedQueue<>();
     private final AtomicInteger begun = new AtomicInteger();
     private volatile boolean holding = true;
 
-    /** How many puts there have been. */
+    /** Returns the number of puts started. */
     int begun() {
         return begun.get();
     }
 
-    /** Answers all that is held, and from now on everything at once. */
+    /** Completes all held puts. Later puts complete immediately. */
     void release() {
         holding = false;
         for (var each = held.poll(); each != null; each = held.poll()) {
@@ -26,7 +26,7 @@ final class ManualTarget implements Target {
         }
     }
 
-    /** Fails all that is held, and goes on holding. */
+    /** Fails all held puts. Later puts are held. */
     void fail() {
         for (var each = held.poll(); each != null; each = held.poll()) {
             each.completeExceptionally(new IllegalStateException("an outage"));
@@ -35,18 +35,18 @@ final class ManualTarget implements Target {
 
     @Override
     public String name() {
-        return "held";
+        return "manual";
     }
 
     @Override
     public CompletableFuture<?> put(Bytes key, Bytes value) {
-        CompletableFuture<?> answer = new CompletableFuture<>();
+        CompletableFuture<?> response = new CompletableFuture<>();
         begun.incrementAndGet();
-        held.add(answer);
+        held.add(response);
         if (!holding) {
             release();
         }
-        return answer;
+        return response;
     }
 
     @Override

@@ -21,7 +21,7 @@ class ScheduleTest {
     }
 
     @Test
-    void addsUpNoRoundingErrors() {
+    void doesNotAccumulateRoundingErrors() {
         Schedule schedule = new Schedule(0, Long.MAX_VALUE, 3);
 
         long afterAYear = TimeUnit.DAYS.toSeconds(365);
@@ -32,7 +32,7 @@ class ScheduleTest {
 
     @ParameterizedTest
     @CsvSource({"1, 1000", "7, 1000", "1000, 1", "999983, 1500", "10000000, 100"})
-    void holdsJustTheOperationsThatBeginBeforeItsEnd(int perSecond, long millis) {
+    void countsExactlyTheOperationsThatStartBeforeEnd(int perSecond, long millis) {
         Schedule schedule = new Schedule(42, 42 + TimeUnit.MILLISECONDS.toNanos(millis), perSecond);
 
         long operations = schedule.operations();

@@ -24,7 +24,7 @@ class SteadyStateDetectorTest {
     }
 
     @Test
-    void becomesSteadyOnceItHasRisen() {
+    void becomesSteadyWhenThroughputLevelsOff() {
         add(10, 50, 90, 100, 100, 100);
         assertThat(detector.isSteady()).isFalse();
         add(101, 99, 100);
@@ -32,13 +32,13 @@ class SteadyStateDetectorTest {
     }
 
     @Test
-    void forgivesASingleSlowWindowInEachSpan() {
+    void toleratesOneSlowWindowPerSpan() {
         add(100, 40, 100, 100, 100, 41);
         assertThat(detector.isSteady()).isTrue();
     }
 
     @Test
-    void isNotSteadyWhereNothingIsAnswered() {
+    void isNotSteadyAtZeroThroughput() {
         add(0, 0, 0, 0, 0, 0);
         assertThat(detector.isSteady()).isFalse();
     }

@@ -11,7 +11,7 @@ import java.util.Random;
 import java.util.SplittableRandom;
 import java.util.stream.Stream;
 
-/** The keys and values of the benchmarks: the same ones for all. Of one thread. */
+/** The deterministic keys and values that all microbenchmarks use. Not thread-safe. */
 final class BenchData {
     static final int KEYS = 100_000;
 
@@ -34,7 +34,7 @@ final class BenchData {
         }
     }
 
-    /** The number of a key. */
+    /** Returns a random key index. */
     int next() {
         return picks.nextInt(KEYS);
     }
@@ -47,14 +47,14 @@ final class BenchData {
         return values[picks.nextInt(VALUES)];
     }
 
-    /** Below the folder that {@code -Djava.io.tmpdir} names. */
-    static Path newFolder() throws IOException {
+    /** Creates a temporary directory under {@code java.io.tmpdir}. */
+    static Path newDirectory() throws IOException {
         return Files.createTempDirectory("flaredb-micro-");
     }
 
-    static void delete(Path folder) throws IOException {
+    static void delete(Path directory) throws IOException {
         List<Path> all;
-        try (Stream<Path> tree = Files.walk(folder)) {
+        try (Stream<Path> tree = Files.walk(directory)) {
             all = tree.sorted(Comparator.reverseOrder()).toList();
         }
         for (Path each : all) {

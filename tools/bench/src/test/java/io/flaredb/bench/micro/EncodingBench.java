@@ -14,7 +14,7 @@ import org.openjdk.jmh.annotations.Scope;
 import org.openjdk.jmh.annotations.State;
 import org.openjdk.jmh.annotations.Warmup;
 
-/** Commands to bytes of the log and back. */
+/** Measures the encoding and decoding of Raft log commands. */
 @State(Scope.Benchmark)
 @BenchmarkMode(Mode.Throughput)
 @OutputTimeUnit(TimeUnit.SECONDS)
@@ -27,13 +27,13 @@ public class EncodingBench {
             new RaftCommand.Write(new Command.CompareAndSwap(records.key(7), 3, records.value()));
     private final byte[] encoded = RaftCommandCodec.encode(swap);
 
-    /** A swap to bytes. */
+    /** Encodes a CAS command. */
     @Benchmark
     public byte[] encode() {
         return RaftCommandCodec.encode(swap);
     }
 
-    /** A swap from bytes. */
+    /** Decodes a CAS command. */
     @Benchmark
     public RaftCommand decode() {
         return RaftCommandCodec.decode(encoded);

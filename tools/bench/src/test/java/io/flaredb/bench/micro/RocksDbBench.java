@@ -25,8 +25,8 @@ import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteOptions;
 
 /**
- * A plain RocksDB with the same keys, values, caches, blocks and buffers as {@link StorageBench},
- * with neither log nor sync.
+ * Measures plain RocksDB, without WAL or sync, using the same data and the same cache, block and
+ * buffer sizes as {@link StorageBench}.
  */
 @State(Scope.Benchmark)
 @BenchmarkMode(Mode.Throughput)
@@ -42,18 +42,18 @@ public class RocksDbBench {
     private static final int BLOOM_BITS = 10;
 
     private final BenchData records = new BenchData();
-    private Path folder;
+    private Path directory;
     private LRUCache cache;
     private BloomFilter filter;
     private Options options;
-    private WriteOptions unlogged;
+    private WriteOptions withoutWal;
     private RocksDB database;
 
-    /** Opens a database in a new folder and writes each key. */
+    /** Opens a database in a temporary directory and preloads all keys. */
     @Setup
     public void open() throws IOException, RocksDBException {
         RocksDB.loadLibrary();
-        folder = BenchData.newFolder();
+        directory = BenchData.newDirectory();
         cache = new LRUCache(BLOCK_CACHE_BYTES);
         filter = new BloomFilter(BLOOM_BITS, false);
         options =
@@ -67,40 +67,40 @@ public class RocksDbBench {
                                         .setBlockCache(cache)
                                         .setBlockSize(BLOCK_BYTES)
                                         .setFilterPolicy(filter));
-        unlogged = new WriteOptions().setDisableWAL(true);
-        database = RocksDB.open(options, folder.toString());
+        withoutWal = new WriteOptions().setDisableWAL(true);
+        database = RocksDB.open(options, directory.toString());
         for (int key = 0; key < BenchData.KEYS; key++) {
             put(key);
         }
-        try (FlushOptions waiting = new FlushOptions().setWaitForFlush(true)) {
-            database.flush(waiting);
+        try (FlushOptions waitForFlush = new FlushOptions().setWaitForFlush(true)) {
+            database.flush(waitForFlush);
         }
     }
 
-    /** Closes the database and deletes its folder. */
+    /** Closes the database and deletes its directory. */
     @TearDown
     public void close() throws IOException {
         database.close();
-        unlogged.close();
+        withoutWal.close();
         options.close();
         filter.close();
         cache.close();
-        BenchData.delete(folder);
+        BenchData.delete(directory);
     }
 
-    /** A put. */
+    /** Writes a random key. */
     @Benchmark
     public void put() throws RocksDBException {
         put(records.next());
     }
 
-    /** A get of a key that exists. */
+    /** Reads an existing key. */
     @Benchmark
     public Object get() throws RocksDBException {
         return database.get(records.key(records.next()).unsafeArray());
     }
 
-    /** A get and then a put of the same key, which is the least that a swap needs. */
+    /** Reads and then writes one key, which is the minimum work for a compare-and-swap. */
     @Benchmark
     public Object getAndPut() throws RocksDBException {
         int key = records.next();
@@ -110,6 +110,6 @@ public class RocksDbBench {
     }
 
     private void put(int key) throws RocksDBException {
-        database.put(unlogged, records.key(key).unsafeArray(), records.value().unsafeArray());
+        database.put(withoutWal, records.key(key).unsafeArray(), records.value().unsafeArray());
     }
 }

@@ -23,10 +23,7 @@ import org.openjdk.jmh.annotations.State;
 import org.openjdk.jmh.annotations.TearDown;
 import org.openjdk.jmh.annotations.Warmup;
 
-/**
- * The store's own engine, one command in a batch of its own, nothing synced: what a replica does
- * with an entry of its log.
- */
+/** Measures how fast a replica applies log entries, with one command per batch and no sync. */
 @State(Scope.Benchmark)
 @BenchmarkMode(Mode.Throughput)
 @OutputTimeUnit(TimeUnit.SECONDS)
@@ -39,15 +36,15 @@ public class StorageBench {
 
     private final BenchData records = new BenchData();
     private final long[] versions = new long[BenchData.KEYS];
-    private Path folder;
+    private Path directory;
     private StorageEngine engine;
     private long index;
 
-    /** Opens an engine in a new folder and writes each key in both key spaces. */
+    /** Opens an engine in a temporary directory and preloads all raw and CAS keys. */
     @Setup
     public void open() throws IOException {
-        folder = BenchData.newFolder();
-        engine = StorageEngine.open(folder, StorageOptions.defaults());
+        directory = BenchData.newDirectory();
+        engine = StorageEngine.open(directory, StorageOptions.defaults());
         for (int key = 0; key < BenchData.KEYS; key++) {
             apply(new Command.RawPut(records.key(key), records.value()));
             swap(key);
@@ -55,26 +52,26 @@ public class StorageBench {
         engine.replicas().flush();
     }
 
-    /** Closes the engine and deletes its folder. */
+    /** Closes the engine and deletes its directory. */
     @TearDown
     public void close() throws IOException {
         engine.close();
-        BenchData.delete(folder);
+        BenchData.delete(directory);
     }
 
-    /** A swap that meets the version it expects. */
+    /** Applies a successful compare-and-swap. */
     @Benchmark
     public CommandResult cas() {
         return swap(records.next());
     }
 
-    /** A raw put. */
+    /** Applies a raw put. */
     @Benchmark
     public CommandResult put() {
         return apply(new Command.RawPut(records.key(records.next()), records.value()));
     }
 
-    /** A raw get of a key that exists. */
+    /** Reads an existing raw key. */
     @Benchmark
     public @Nullable Object get() {
         return engine.get(records.key(records.next()));
@@ -85,7 +82,7 @@ public class StorageBench {
         CommandResult outcome =
                 apply(new Command.CompareAndSwap(name, versions[key], records.value()));
         if (!(outcome instanceof CommandResult.Swapped(long version))) {
-            throw new IllegalStateException("not swapped: " + outcome);
+            throw new IllegalStateException("compare-and-swap failed: " + outcome);
         }
         versions[key] = version;
         return outcome;

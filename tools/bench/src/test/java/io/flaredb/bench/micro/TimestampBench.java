@@ -18,7 +18,7 @@ import org.openjdk.jmh.annotations.TearDown;
 import org.openjdk.jmh.annotations.Threads;
 import org.openjdk.jmh.annotations.Warmup;
 
-/** The timestamp oracle with a bound that is kept in memory only. */
+/** Measures the timestamp oracle with an in-memory high-water mark. */
 @State(Scope.Benchmark)
 @BenchmarkMode(Mode.Throughput)
 @OutputTimeUnit(TimeUnit.SECONDS)
@@ -34,38 +34,38 @@ public class TimestampBench {
     public void start() {
         HighWaterMarkStore memory =
                 new HighWaterMarkStore() {
-                    private long kept;
+                    private long persisted;
 
                     @Override
                     public synchronized long load() {
-                        return kept;
+                        return persisted;
                     }
 
                     @Override
-                    public synchronized void persist(long bound) {
-                        kept = bound;
+                    public synchronized void persist(long highWaterMark) {
+                        persisted = highWaterMark;
                     }
                 };
-        // Far ahead: more is handed out here per second than the clock has timestamps.
+        // Use a large window, because this benchmark allocates faster than the clock advances.
         oracle = TimestampOracle.start(memory, WallClock.SYSTEM, Duration.ofHours(1));
     }
 
-    /** Ends the oracle's thread. */
+    /** Stops the oracle's background thread. */
     @TearDown
     public void close() {
         oracle.close();
     }
 
-    /** One timestamp, nobody else asking. */
+    /** Allocates one timestamp without contention. */
     @Benchmark
-    public long alone() {
+    public long uncontended() {
         return oracle.allocate(1);
     }
 
-    /** One timestamp, with a second thread that asks all the time. */
+    /** Allocates one timestamp while a second thread does the same. */
     @Benchmark
     @Threads(2)
-    public long two() {
+    public long contended() {
         return oracle.allocate(1);
     }
 }

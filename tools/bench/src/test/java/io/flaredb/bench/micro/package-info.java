@@ -1,6 +1,6 @@
 /**
- * JMH benchmarks of single parts, run by {@code scripts/bench-micro.sh}; no test. Each state
- * belongs to the threads that JMH runs.
+ * JMH microbenchmarks of individual components, run by {@code scripts/bench-micro.sh} and not by
+ * the test suite. JMH's threads own the benchmark state.
  */
 @NullMarked
 package io.flaredb.bench.micro;

@@ -39,20 +39,20 @@ class ReportTest {
                             result(Workload.PUT, 0, 200, null)));
 
     @Test
-    void sumsUpTheRunsOfALoad() {
+    void summarizesRepeatedRuns() {
         List<Summary> summaries = REPORT.summaries();
 
         assertThat(summaries).hasSize(2);
         assertThat(summaries.getFirst().median().operations()).isEqualTo(200);
-        assertThat(summaries.getFirst().least()).isEqualTo(50);
-        assertThat(summaries.getFirst().most()).isEqualTo(150);
+        assertThat(summaries.getFirst().minPerSecond()).isEqualTo(50);
+        assertThat(summaries.getFirst().maxPerSecond()).isEqualTo(150);
         assertThat(summaries.getFirst().runs()).isEqualTo(3);
         assertThat(summaries.getLast().runs()).isEqualTo(1);
     }
 
-    /** Whose throughput is the same: it would be any of them. */
+    /** Throughput is identical at a fixed rate, so it cannot select the median. */
     @Test
-    void atAFixedRateTheMedianIsTheRunOfMedianP99() {
+    void selectsMedianByP99AtFixedRate() {
         List<LoadResult> runs =
                 List.of(atRate(9, 0, 5), atRate(1, 2, 0), atRate(4, 1, 1), atRate(3, 0, 0));
 
@@ -82,7 +82,7 @@ class ReportTest {
     }
 
     @Test
-    void ofTwoRunsTheSlowerOneIsTheMedian() {
+    void selectsSlowerOfTwoRunsAsMedian() {
         List<LoadResult> two =
                 List.of(result(Workload.PUT, 0, 300, null), result(Workload.PUT, 0, 100, null));
 
@@ -90,8 +90,8 @@ class ReportTest {
     }
 
     @Test
-    void writesJson(@TempDir Path folder) throws Exception {
-        Path file = folder.resolve("report.json");
+    void writesJson(@TempDir Path directory) throws Exception {
+        Path file = directory.resolve("report.json");
         JsonReport.write(REPORT, file);
 
         JsonObject json = JsonParser.parseString(Files.readString(file)).getAsJsonObject();
@@ -123,8 +123,8 @@ class ReportTest {
     }
 
     @Test
-    void drawsAPicture(@TempDir Path folder) throws Exception {
-        Path file = folder.resolve("report.png");
+    void writesPlot(@TempDir Path directory) throws Exception {
+        Path file = directory.resolve("report.png");
         PlotReport.write(REPORT, file);
 
         BufferedImage image = ImageIO.read(file.toFile());
@@ -135,13 +135,13 @@ class ReportTest {
                                         (int) (i % image.getWidth()), (int) (i / image.getWidth())))
                         .distinct()
                         .count();
-        assertThat(colors).isGreaterThan(4); // white, black, grey and the lines
+        assertThat(colors).isGreaterThan(4); // background, text, grid and lines
     }
 
     @Test
-    void drawsToWhatALinkLeadsTo(@TempDir Path folder) throws Exception {
-        Path file = Files.createFile(folder.resolve("of-today.png"));
-        Path link = Files.createSymbolicLink(folder.resolve("latest.png"), file);
+    void writesPlotThroughSymbolicLink(@TempDir Path directory) throws Exception {
+        Path file = Files.createFile(directory.resolve("of-today.png"));
+        Path link = Files.createSymbolicLink(directory.resolve("latest.png"), file);
 
         PlotReport.write(REPORT, link);
 
@@ -150,8 +150,8 @@ class ReportTest {
     }
 
     @Test
-    void drawsALoadThatNothingCameOf(@TempDir Path folder) throws Exception {
-        LoadResult nothing =
+    void plotsLoadWithoutSuccessfulOperations(@TempDir Path directory) throws Exception {
+        LoadResult allFailed =
                 new LoadResult(
                         options(Workload.PUT, 0),
                         Duration.ZERO,
@@ -171,7 +171,7 @@ class ReportTest {
                                 Duration.ZERO,
                                 List.of()),
                         List.of());
-        Path file = folder.resolve("report.png");
+        Path file = directory.resolve("report.png");
         PlotReport.write(
                 new Report(
                         Instant.EPOCH,
@@ -179,7 +179,7 @@ class ReportTest {
                         REPORT.clients(),
                         REPORT.machine(),
                         REPORT.set(),
-                        List.of(nothing)),
+                        List.of(allFailed)),
                 file);
 
         assertThat(ImageIO.read(file.toFile())).isNotNull();

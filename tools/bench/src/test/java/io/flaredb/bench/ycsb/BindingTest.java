@@ -9,10 +9,13 @@ import org.junit.jupiter.api.Test;
 import site.ycsb.DBException;
 import site.ycsb.Status;
 
-/** YCSB ends with 0 whatever a binding throws, so what a binding throws must be what it counts. */
+/**
+ * YCSB exits with 0 whatever a binding throws, so a binding must report errors in a form that YCSB
+ * counts.
+ */
 class BindingTest {
     @Test
-    void aClientThatCannotBeOpenedIsAnErrorOfYcsb() {
+    void reportsConnectFailureAsDbException() {
         RawBinding binding = new RawBinding();
         Properties properties = new Properties();
         properties.setProperty("flaredb.pd", "nowhere");
@@ -24,7 +27,7 @@ class BindingTest {
     }
 
     @Test
-    void whateverAnOperationThrowsIsAFailure() {
+    void convertsExceptionToErrorStatus() {
         Status status =
                 Binding.attempt(() -> {
                     var _ = new Row(Bytes.utf8("not a row"));

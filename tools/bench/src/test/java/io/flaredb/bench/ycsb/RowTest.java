@@ -26,7 +26,7 @@ class RowTest {
     }
 
     @Test
-    void changesSomeFieldsAndLeavesTheOthers() {
+    void updatesOnlyGivenFields() {
         Row row = new Row();
         row.set(fields("a", "1", "b", "2"));
         Row changes = new Row();
@@ -39,7 +39,7 @@ class RowTest {
     }
 
     @Test
-    void selectsTheFieldsThatAreWanted() {
+    void selectsRequestedFields() {
         Row row = new Row();
         row.set(fields("a", "1", "b", "2"));
 
@@ -47,10 +47,10 @@ class RowTest {
     }
 
     @Test
-    void refusesWhatIsNoRow() {
+    void rejectsMalformedRow() {
         assertThatThrownBy(() -> new Row(Bytes.utf8("hello")))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessageContaining("not a row");
+                .hasMessageContaining("malformed row");
     }
 
     private static Map<String, ByteIterator> fields(String... namesAndValues) {

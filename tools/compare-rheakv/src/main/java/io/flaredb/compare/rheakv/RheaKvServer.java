@@ -11,24 +11,27 @@ import com.alipay.sofa.jraft.util.Endpoint;
 import java.nio.file.Path;
 import java.util.concurrent.locks.LockSupport;
 
-/** One RheaKV server, without a placement driver: one region, whose members are known. */
+/** Runs one RheaKV server with a single statically configured region and no placement driver. */
 final class RheaKvServer {
     static final String CLUSTER = "bench";
 
     private RheaKvServer() {}
 
-    /** Runs until the process is ended. Arguments: own address, all addresses, data folder. */
+    /**
+     * Runs until the process is killed. Arguments: this server's address, all addresses, and the
+     * data directory.
+     */
     public static void main(String[] arguments) {
         String[] self = arguments[0].split(":", 2);
-        Path folder = Path.of(arguments[2]);
+        Path directory = Path.of(arguments[2]);
         RocksDBOptions rocksDb = new RocksDBOptions();
-        rocksDb.setDbPath(folder.resolve("db").toString());
-        // The Raft log is synced before an answer; as in FlareDB, what was applied need not be.
+        rocksDb.setDbPath(directory.resolve("db").toString());
+        // As in FlareDB, only the Raft log is synced before a write is acknowledged.
         rocksDb.setSync(false);
         StoreEngineOptions engine = new StoreEngineOptions();
         engine.setStorageType(StorageType.RocksDB);
         engine.setRocksDBOptions(rocksDb);
-        engine.setRaftDataPath(folder.resolve("raft").toString());
+        engine.setRaftDataPath(directory.resolve("raft").toString());
         engine.setServerAddress(new Endpoint(self[0], Integer.parseInt(self[1])));
         RheaKVStoreOptions options =
                 RheaKVStoreOptionsConfigured.newConfigured()
@@ -41,7 +44,7 @@ final class RheaKvServer {
                                         .config())
                         .config();
         if (!new DefaultRheaKVStore().init(options)) {
-            System.err.println("RheaKV does not start, see above");
+            System.err.println("RheaKV failed to start; see the log above");
             System.exit(1);
         }
         while (true) {

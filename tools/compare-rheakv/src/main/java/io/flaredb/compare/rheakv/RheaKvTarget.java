@@ -17,23 +17,22 @@ import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * RheaKV through its client, which sends what waits in batches: puts and gets, not swaps.
+ * The benchmark driver for RheaKV. Its client batches puts and gets, but not compare-and-swap
+ * operations.
  *
- * <p>It compares values, so a versioned value begins with eight bytes that are its version, and the
- * client must know the whole of what it replaces: it remembers what it wrote last.
+ * <p>RheaKV compares values instead of versions. A CAS value therefore starts with an 8-byte
+ * version, and the driver caches the last value of each key to use as the expected value.
  */
 final class RheaKvTarget extends ComparedTarget {
-    private static final long REGION = -1; // of a cluster without a placement driver
+    private static final long REGION = -1; // the region ID without a placement driver
 
-    /** As its authors measure it: answers on the thread that has them. */
+    /** Callbacks run on the network thread, as in RheaKV's own benchmarks. */
     private static final int NO_CALLBACK_THREADS = 0;
 
     private final RheaKVStore store = new DefaultRheaKVStore();
-    private final Map<Bytes, byte[]> known = new ConcurrentHashMap<>();
+    private final Map<Bytes, byte[]> lastValues = new ConcurrentHashMap<>();
 
-    /**
-     * @param addresses with commas between them
-     */
+    /** Connects to the given comma-separated addresses. */
     RheaKvTarget(String addresses) {
         super("rheakv");
         RpcOptions rpc = new RpcOptions();
@@ -57,7 +56,7 @@ final class RheaKvTarget extends ComparedTarget {
                                                 .config())
                                 .config());
         if (!ready) {
-            throw new IllegalStateException("RheaKV's client does not start");
+            throw new IllegalStateException("the RheaKV client failed to start");
         }
     }
 
@@ -70,7 +69,7 @@ final class RheaKvTarget extends ComparedTarget {
         return store.put(raw(key), value.unsafeArray())
                 .thenAccept(done -> {
                     if (!done) {
-                        throw new IllegalStateException("a put was refused");
+                        throw new IllegalStateException("RheaKV rejected a put");
                     }
                 });
     }
@@ -85,10 +84,10 @@ final class RheaKvTarget extends ComparedTarget {
         return store.get(versioned(key))
                 .thenApply(stamped -> {
                     if (stamped == null) {
-                        known.remove(key);
+                        lastValues.remove(key);
                         return 0L;
                     }
-                    known.put(key, stamped);
+                    lastValues.put(key, stamped);
                     return versionOf(stamped);
                 });
     }
@@ -100,7 +99,7 @@ final class RheaKvTarget extends ComparedTarget {
             return store.putIfAbsent(versioned(key), update)
                     .thenApply(found -> swapped(key, update, found == null));
         }
-        byte @Nullable [] expected = known.get(key);
+        byte @Nullable [] expected = lastValues.get(key);
         if (expected == null || versionOf(expected) != expectedVersion) {
             return CompletableFuture.completedFuture(OptionalLong.empty());
         }
@@ -112,7 +111,7 @@ final class RheaKvTarget extends ComparedTarget {
         if (!done) {
             return OptionalLong.empty();
         }
-        known.put(key, update);
+        lastValues.put(key, update);
         return OptionalLong.of(versionOf(update));
     }
 

@@ -1,7 +1,8 @@
 /**
- * RheaKV: its server process, and how the load speaks to it.
+ * The RheaKV server process and benchmark driver.
  *
- * <p>A module of its own, since RheaKV's libraries are older than those that FlareDB has too.
+ * <p>This is a separate module because RheaKV needs older versions of libraries that FlareDB also
+ * uses.
  */
 @NullMarked
 package io.flaredb.compare.rheakv;

@@ -12,27 +12,27 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 
-/** Finds the leader of an etcd cluster that may still be starting. */
+/** Finds the leader of an etcd cluster, waiting for the cluster to start if necessary. */
 final class EtcdLeader {
-    private static final long LONGEST_NANOS = TimeUnit.SECONDS.toNanos(90);
+    private static final long TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(90);
     private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
     private static final long CALL_SECONDS = 5;
 
     private EtcdLeader() {}
 
     static String among(List<String> addresses) throws TimeoutException {
-        long deadlineNanos = System.nanoTime() + LONGEST_NANOS;
+        long deadlineNanos = System.nanoTime() + TIMEOUT_NANOS;
         while (System.nanoTime() - deadlineNanos < 0) {
-            Optional<String> leader = addresses.stream().filter(EtcdLeader::leads).findFirst();
+            Optional<String> leader = addresses.stream().filter(EtcdLeader::isLeader).findFirst();
             if (leader.isPresent()) {
                 return leader.get();
             }
             LockSupport.parkNanos(RETRY_NANOS);
         }
-        throw new TimeoutException("no leader among " + addresses);
+        throw new TimeoutException("timed out waiting for an etcd leader among " + addresses);
     }
 
-    private static boolean leads(String address) {
+    private static boolean isLeader(String address) {
         ManagedChannel channel = NettyChannelBuilder.forTarget(address).usePlaintext().build();
         try {
             StatusResponse status =
@@ -41,7 +41,7 @@ final class EtcdLeader {
                             .status(StatusRequest.getDefaultInstance());
             return status.getLeader() != 0
                     && status.getLeader() == status.getHeader().getMemberId();
-        } catch (StatusRuntimeException notYet) {
+        } catch (StatusRuntimeException notReady) {
             return false;
         } finally {
             channel.shutdownNow();

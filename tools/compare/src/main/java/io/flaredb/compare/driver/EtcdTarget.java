@@ -23,16 +23,14 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * etcd, API version 3. All calls go to the leader over one connection, which is the shortest way.
- * Reads are linearizable; a swap is a transaction that compares {@code mod_revision}.
+ * The benchmark driver for etcd's v3 API. All calls go directly to the leader over one connection.
+ * Reads are linearizable, and a compare-and-swap is a transaction on {@code mod_revision}.
  */
 final class EtcdTarget extends ComparedTarget {
     private final ManagedChannel channel;
     private final KVStub kv;
 
-    /**
-     * @param address of the leader
-     */
+    /** Connects to the leader at {@code address}. */
     EtcdTarget(String address) {
         super("etcd");
         channel = NettyChannelBuilder.forTarget(address).usePlaintext().directExecutor().build();
@@ -45,9 +43,9 @@ final class EtcdTarget extends ComparedTarget {
 
     @Override
     public CompletableFuture<?> put(Bytes key, Bytes value) {
-        Answer<PutResponse> answer = new Answer<>();
-        kv.put(put(raw(key), value), answer);
-        return answer.future;
+        FutureObserver<PutResponse> observer = new FutureObserver<>();
+        kv.put(put(raw(key), value), observer);
+        return observer.future;
     }
 
     private static PutRequest put(byte[] name, Bytes value) {
@@ -60,9 +58,9 @@ final class EtcdTarget extends ComparedTarget {
     }
 
     private CompletableFuture<RangeResponse> range(byte[] name) {
-        Answer<RangeResponse> answer = new Answer<>();
-        kv.range(RangeRequest.newBuilder().setKey(bytes(name)).build(), answer);
-        return answer.future;
+        FutureObserver<RangeResponse> observer = new FutureObserver<>();
+        kv.range(RangeRequest.newBuilder().setKey(bytes(name)).build(), observer);
+        return observer.future;
     }
 
     @Override
@@ -85,9 +83,9 @@ final class EtcdTarget extends ComparedTarget {
                                         .setModRevision(expectedVersion))
                         .addSuccess(RequestOp.newBuilder().setRequestPut(put(name, value)))
                         .build();
-        Answer<TxnResponse> answer = new Answer<>();
-        kv.txn(request, answer);
-        return answer.future.thenApply(done ->
+        FutureObserver<TxnResponse> observer = new FutureObserver<>();
+        kv.txn(request, observer);
+        return observer.future.thenApply(done ->
                 done.getSucceeded()
                         ? OptionalLong.of(done.getHeader().getRevision())
                         : OptionalLong.empty());
@@ -106,7 +104,7 @@ final class EtcdTarget extends ComparedTarget {
         channel.shutdownNow();
     }
 
-    private static final class Answer<T> implements StreamObserver<T> {
+    private static final class FutureObserver<T> implements StreamObserver<T> {
         private final CompletableFuture<T> future = new CompletableFuture<>();
         private @Nullable T value;
 
@@ -122,12 +120,12 @@ final class EtcdTarget extends ComparedTarget {
 
         @Override
         public void onCompleted() {
-            T answered = value;
-            if (answered == null) {
+            T response = value;
+            if (response == null) {
                 future.completeExceptionally(
-                        new IllegalStateException("an answer without content"));
+                        new IllegalStateException("the call completed without a response"));
             } else {
-                future.complete(answered);
+                future.complete(response);
             }
         }
     }

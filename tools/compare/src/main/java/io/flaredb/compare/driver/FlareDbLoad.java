@@ -6,11 +6,11 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.compare.load.LoadClient;
 import java.time.Duration;
 
-/** Load on FlareDB, through its client. The address is the placement driver's. */
+/** The client process for FlareDB. It connects to the placement driver's address. */
 final class FlareDbLoad {
     /**
-     * Waits as long as the other clients do, or nearly: a start on a busy machine takes its time.
-     * Answers come on the network's thread, as those of the other clients do.
+     * Matches the other drivers: a long timeout for slow startups, and callbacks that run on the
+     * network thread.
      */
     private static final FlareDbOptions OPTIONS =
             FlareDbOptions.defaults()

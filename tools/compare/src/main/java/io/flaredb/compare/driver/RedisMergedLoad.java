@@ -2,7 +2,10 @@ package io.flaredb.compare.driver;
 
 import io.flaredb.compare.load.LoadClient;
 
-/** Load on Redis by a client that was taught to write less often. */
+/**
+ * The client process for Redis with flush consolidation, which batches commands into fewer socket
+ * writes.
+ */
 final class RedisMergedLoad {
     private RedisMergedLoad() {}
 

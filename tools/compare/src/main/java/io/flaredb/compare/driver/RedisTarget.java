@@ -18,15 +18,18 @@ import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Redis over one connection, on which commands do not wait for each other's answers.
+ * The benchmark driver for Redis. All commands are pipelined on one connection.
  *
- * <p>A versioned value is 16 digits, its version, and the value behind them. A swap is a script
- * that compares the digits and counts on.
+ * <p>A CAS value is stored as a 16-digit version followed by the value. A compare-and-swap is a Lua
+ * script that checks and increments the version.
  */
 final class RedisTarget extends ComparedTarget {
     private static final int VERSION_DIGITS = 16;
 
-    /** Keys: the key. Arguments: the expected version, 0 for none; the value. -1: a conflict. */
+    /**
+     * KEYS[1] is the key, ARGV[1] the expected version (0 if absent) and ARGV[2] the value. Returns
+     * the new version, or -1 on a conflict.
+     */
     private static final String SWAP =
             """
             local found = tonumber(redis.call('GETRANGE', KEYS[1], 0, 15)) or 0
@@ -45,10 +48,10 @@ final class RedisTarget extends ComparedTarget {
     private final String swap;
 
     /**
-     * Connects.
+     * Connects to Redis.
      *
-     * @param merging whether commands that answers of one read lead to leave in one write; if not,
-     *     each is a write of its own, as Lettuce does it by itself
+     * @param merging whether the commands issued while handling one socket read are flushed
+     *     together; by default Lettuce flushes each command
      */
     RedisTarget(String address, boolean merging) {
         super("redis");
@@ -61,14 +64,16 @@ final class RedisTarget extends ComparedTarget {
 
     private static ClientResources resources(boolean merging) {
         ClientResources.Builder builder = ClientResources.builder();
-        return merging ? builder.nettyCustomizer(new FewerFlushes()).build() : builder.build();
+        return merging
+                ? builder.nettyCustomizer(new FlushConsolidation()).build()
+                : builder.build();
     }
 
     public static void main(String[] arguments) {
         LoadClient.main(arguments, addresses -> new RedisTarget(addresses.getFirst(), false));
     }
 
-    private static final class FewerFlushes implements NettyCustomizer {
+    private static final class FlushConsolidation implements NettyCustomizer {
         @Override
         public void afterChannelInitialized(Channel channel) {
             channel.pipeline().addFirst(new FlushConsolidationHandler());

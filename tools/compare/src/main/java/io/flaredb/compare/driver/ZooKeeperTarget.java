@@ -18,10 +18,11 @@ import org.apache.zookeeper.ZooDefs.Ids;
 import org.apache.zookeeper.ZooKeeper;
 
 /**
- * ZooKeeper over one session, asynchronous. A key is a node below {@code /r} or {@code /v}.
+ * The benchmark driver for ZooKeeper, using the asynchronous API on one session. Each key is a
+ * znode under {@code /r} (raw) or {@code /v} (CAS).
  *
- * <p>A get is answered by the server that the session is with, from its own state: with three
- * servers it is <b>not</b> linearizable.
+ * <p>The session's server serves reads from its local state, so with several servers they are
+ * <b>not</b> linearizable.
  */
 final class ZooKeeperTarget extends ComparedTarget {
     private static final int SESSION_MILLIS = 30_000;
@@ -46,7 +47,8 @@ final class ZooKeeperTarget extends ComparedTarget {
                             }
                         });
         if (!connected.await(READY_SECONDS, TimeUnit.SECONDS)) {
-            throw new TimeoutException("no session with " + addresses);
+            throw new TimeoutException(
+                    "timed out waiting for a ZooKeeper session with " + addresses);
         }
         makeParent(RAW);
         makeParent(VERSIONED);
@@ -59,7 +61,7 @@ final class ZooKeeperTarget extends ComparedTarget {
     private void makeParent(String path) throws InterruptedException, KeeperException {
         try {
             client.create(path, new byte[0], Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
-        } catch (KeeperException.NodeExistsException alreadyThere) {
+        } catch (KeeperException.NodeExistsException alreadyExists) {
             return;
         }
     }
@@ -83,7 +85,7 @@ final class ZooKeeperTarget extends ComparedTarget {
         return done;
     }
 
-    /** Empty if the node is there already. */
+    /** Creates a znode. Completes {@code done} with an empty result if it already exists. */
     private void create(String path, Bytes value, CompletableFuture<OptionalLong> done) {
         client.create(
                 path,
@@ -117,7 +119,7 @@ final class ZooKeeperTarget extends ComparedTarget {
         return done;
     }
 
-    /** A node's versions begin with 0. */
+    /** Adds 1, because znode versions start at 0. */
     @Override
     public CompletableFuture<Long> version(Bytes key) {
         CompletableFuture<Long> done = new CompletableFuture<>();
@@ -158,7 +160,10 @@ final class ZooKeeperTarget extends ComparedTarget {
         return done;
     }
 
-    /** With a value if that is what the code stands for, else with a failure. */
+    /**
+     * Completes with {@code value} if the result code is the expected one, and exceptionally
+     * otherwise.
+     */
     private static <T> void complete(
             CompletableFuture<T> done, int code, String path, Code expected, T value) {
         if (code == expected.intValue()) {

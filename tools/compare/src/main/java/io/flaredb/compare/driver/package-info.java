@@ -1,5 +1,6 @@
 /**
- * How the load speaks to each system: one class each, and its main method is the client process.
+ * The client drivers for the compared systems. Each driver's main method is the entry point of a
+ * client process, and its operations complete on the client library's threads.
  */
 @NullMarked
 package io.flaredb.compare.driver;

@@ -10,20 +10,18 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * A system that is measured with puts, gets and swaps.
+ * Base class of the drivers for compared systems, which support put, get and compare-and-swap.
  *
- * <p>FlareDB keeps raw and versioned keys apart, so here they get names of their own.
+ * <p>FlareDB has separate key spaces for raw and CAS keys. Drivers emulate them with a key prefix.
  */
 public abstract class ComparedTarget implements Target {
-    private static final int AT_A_TIME = 32;
+    private static final int PRELOAD_CONCURRENCY = 32;
     private static final byte RAW = 'r';
     private static final byte VERSIONED = 'v';
 
     private final String name;
 
-    /**
-     * @param name what the report calls it
-     */
+    /** Creates a target with the name used in reports. */
     protected ComparedTarget(String name) {
         this.name = name;
     }
@@ -33,36 +31,36 @@ public abstract class ComparedTarget implements Target {
         return name;
     }
 
-    /** The name of a raw key. */
+    /** Returns the stored form of a raw key. */
     protected static byte[] raw(Bytes key) {
-        return named(RAW, key);
+        return prefixed(RAW, key);
     }
 
-    /** The name of a versioned key. */
+    /** Returns the stored form of a CAS key. */
     protected static byte[] versioned(Bytes key) {
-        return named(VERSIONED, key);
+        return prefixed(VERSIONED, key);
     }
 
-    private static byte[] named(byte kind, Bytes key) {
+    private static byte[] prefixed(byte prefix, Bytes key) {
         byte[] name = new byte[key.size() + 1];
-        name[0] = kind;
+        name[0] = prefix;
         System.arraycopy(key.unsafeArray(), 0, name, 1, key.size());
         return name;
     }
 
-    /** The bytes of a key as text: the load's keys are ASCII. */
+    /** Returns a key as a string. Benchmark keys are ASCII. */
     protected static String text(Bytes key) {
         return new String(key.unsafeArray(), StandardCharsets.US_ASCII);
     }
 
-    /** A few at a time: some clients refuse thousands. */
+    /** Preloads in small groups, because some clients reject thousands of concurrent requests. */
     @Override
     public CompletableFuture<?> putAll(Map<Bytes, Bytes> entries) {
         CompletableFuture<?> done = CompletableFuture.completedFuture(null);
         Iterator<Map.Entry<Bytes, Bytes>> rest = List.copyOf(entries.entrySet()).iterator();
         while (rest.hasNext()) {
             List<Map.Entry<Bytes, Bytes>> next = new ArrayList<>();
-            while (rest.hasNext() && next.size() < AT_A_TIME) {
+            while (rest.hasNext() && next.size() < PRELOAD_CONCURRENCY) {
                 next.add(rest.next());
             }
             done = done.thenCompose(before -> putAll(next));

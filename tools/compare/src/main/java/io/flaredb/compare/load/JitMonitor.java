@@ -12,34 +12,37 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * Tells how much of their processor time some processes spend in Java's compilers. While that is
- * much, a load measures the compilers and code that is about to be replaced, not the system.
+ * Measures the share of CPU time that a set of processes spends in JIT compiler threads. While the
+ * share is high, a benchmark measures compilation and unoptimized code instead of the system.
  *
- * <p>It reads what Linux tells of each thread, see proc_pid_stat(5); elsewhere it sees no
- * compiling. For one thread.
+ * <p>It reads Linux's per-thread statistics; see proc_pid_stat(5). On other platforms it reports 0.
+ * Not thread-safe.
  */
 final class JitMonitor {
-    /** HotSpot's names, of which Linux keeps 15 letters. */
+    /** HotSpot's compiler thread names, which Linux truncates to 15 characters. */
     private static final Pattern COMPILER = Pattern.compile("C[12] CompilerThre");
 
-    // Fields behind a thread's name.
+    // Indexes among the fields that follow the thread name.
     private static final int USER_TICKS_AT = 11;
     private static final int SYSTEM_TICKS_AT = 12;
 
     private final List<Path> processes;
-    private Map<Path, Time> last = Map.of(); // by thread: the JVM ends compilers that are idle
+    // per thread, because the JVM stops idle compiler threads
+    private Map<Path, ThreadTime> last = Map.of();
 
-    private record Time(boolean compiles, long ticks) {}
+    private record ThreadTime(boolean isCompiler, long ticks) {}
 
     /**
-     * @param processes their folders in {@code /proc}
+     * Creates a monitor.
+     *
+     * @param processes the processes' directories in {@code /proc}
      */
     JitMonitor(List<Path> processes) {
         this.processes = List.copyOf(processes);
     }
 
-    /** Of a turn's client, which is this process, and its servers: they have one parent. */
-    static JitMonitor ofTurn() {
+    /** Monitors this client process and the trial's servers, which have the same parent process. */
+    static JitMonitor ofTrial() {
         return new JitMonitor(
                 ProcessHandle.current().parent().stream()
                         .flatMap(ProcessHandle::descendants)
@@ -47,41 +50,44 @@ final class JitMonitor {
                         .toList());
     }
 
-    /** The compilers' share since the last call, or since the processes began: 0 to 1. */
+    /**
+     * Returns the compilers' share, from 0 to 1, since the previous call or since the processes
+     * started.
+     */
     double nextShare() {
-        Map<Path, Time> now = new HashMap<>();
+        Map<Path, ThreadTime> now = new HashMap<>();
         processes.forEach(process -> readThreads(process, now));
         long compiling = 0;
-        long all = 0;
-        for (Map.Entry<Path, Time> thread : now.entrySet()) {
-            Time before = last.get(thread.getKey());
+        long total = 0;
+        for (Map.Entry<Path, ThreadTime> thread : now.entrySet()) {
+            ThreadTime before = last.get(thread.getKey());
             long ticks = thread.getValue().ticks() - (before == null ? 0 : before.ticks());
-            all += ticks;
-            compiling += thread.getValue().compiles() ? ticks : 0;
+            total += ticks;
+            compiling += thread.getValue().isCompiler() ? ticks : 0;
         }
         last = now;
-        return all <= 0 ? 0 : (double) compiling / all;
+        return total <= 0 ? 0 : (double) compiling / total;
     }
 
-    private static void readThreads(Path process, Map<Path, Time> into) {
+    private static void readThreads(Path process, Map<Path, ThreadTime> into) {
         try (Stream<Path> threads = Files.list(process.resolve("task"))) {
             threads.forEach(thread -> read(thread, into));
         } catch (IOException | UncheckedIOException e) {
-            // It has ended, or this is not Linux.
+            // The process has exited, or this is not Linux.
         }
     }
 
-    private static void read(Path thread, Map<Path, Time> into) {
+    private static void read(Path thread, Map<Path, ThreadTime> into) {
         try {
             String line = Files.readString(thread.resolve("stat"), StandardCharsets.ISO_8859_1);
-            int nameEnd = line.lastIndexOf(')'); // a name may have blanks and brackets
+            int nameEnd = line.lastIndexOf(')'); // The name may contain spaces and parentheses.
             String name = line.substring(line.indexOf('(') + 1, nameEnd);
             String[] fields = line.substring(nameEnd + 2).split(" ", -1);
             long ticks =
                     Long.parseLong(fields[USER_TICKS_AT]) + Long.parseLong(fields[SYSTEM_TICKS_AT]);
-            into.put(thread, new Time(COMPILER.matcher(name).matches(), ticks));
+            into.put(thread, new ThreadTime(COMPILER.matcher(name).matches(), ticks));
         } catch (IOException e) {
-            // It has ended.
+            // The thread has exited.
         }
     }
 }

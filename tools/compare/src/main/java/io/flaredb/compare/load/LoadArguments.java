@@ -8,20 +8,20 @@ import java.util.List;
 import java.util.stream.Collectors;
 
 /**
- * What a client process is told on its command line.
+ * The command-line arguments of a client process.
  *
- * @param addresses of the servers, {@code host:port}
- * @param cells the loads, in their order
- * @param duration how long each is measured
- * @param warmUp for all together, before the first is measured: until little is compiled
- * @param settling how long each runs right before it is measured
- * @param valueBytes size of each value
- * @param keys how many there are
- * @param seed of the random picks
+ * @param addresses the servers, as {@code host:port}
+ * @param scenarios the scenarios, in execution order
+ * @param duration the measurement time per scenario
+ * @param warmUp the bounds of the initial warm-up, which runs until JIT compilation subsides
+ * @param settling the unmeasured run time before each scenario
+ * @param valueBytes the size of each value
+ * @param keys the number of keys
+ * @param seed the seed for key choices and values
  */
 public record LoadArguments(
         List<String> addresses,
-        List<Scenario> cells,
+        List<Scenario> scenarios,
         Duration duration,
         WarmUp warmUp,
         Duration settling,
@@ -32,17 +32,18 @@ public record LoadArguments(
 
     public LoadArguments {
         addresses = List.copyOf(addresses);
-        cells = List.copyOf(cells);
-        if (addresses.isEmpty() || cells.isEmpty()) {
-            throw new IllegalArgumentException("at least one address and one load");
+        scenarios = List.copyOf(scenarios);
+        if (addresses.isEmpty() || scenarios.isEmpty()) {
+            throw new IllegalArgumentException(
+                    "at least one address and one scenario are required");
         }
     }
 
-    /** As a command line. */
+    /** Returns these values as command-line arguments. */
     public List<String> toArguments() {
         return List.of(
                 String.join(",", addresses),
-                cells.stream().map(Scenario::toString).collect(Collectors.joining(",")),
+                scenarios.stream().map(Scenario::toString).collect(Collectors.joining(",")),
                 Long.toString(duration.toMillis()),
                 Long.toString(warmUp.atLeast().toMillis()),
                 Long.toString(warmUp.atMost().toMillis()),
@@ -52,12 +53,12 @@ public record LoadArguments(
                 Long.toString(seed));
     }
 
-    /** Reads {@link #toArguments()}. */
+    /** Parses the output of {@link #toArguments()}. */
     public static LoadArguments parse(List<String> arguments) {
         if (arguments.size() != LENGTH) {
             throw new IllegalArgumentException(
-                    "addresses, cells, duration, least and most warm-up, settling, value size,"
-                            + " keys, seed; got "
+                    "expected addresses, scenarios, duration, minimum and maximum"
+                            + " warm-up, settling time, value size, key count and seed; got "
                             + arguments);
         }
         return new LoadArguments(

@@ -17,7 +17,10 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.DoubleSupplier;
 
-/** Puts the loads on one system, one after the other. */
+/**
+ * The main loop of a client process: warms one system up, runs the scenarios in sequence, and
+ * prints their results.
+ */
 public final class LoadClient {
     private static final int CONTENDED_KEYS = 1;
     private static final Bytes PROBE = Bytes.utf8("probe");
@@ -25,49 +28,54 @@ public final class LoadClient {
     private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
     private static final long PROBE_SECONDS = 5;
 
-    /** Of a warm-up, for all loads together: compilers pause for a second and go on. */
+    /**
+     * The length of one warm-up pass over all scenarios. JIT compilation can pause for a second and
+     * resume, so shorter passes would end the warm-up early.
+     */
     private static final Duration PASS = Duration.ofSeconds(8);
 
-    /** The compilers' share of the processor time in a pass, below which a system is warm. */
-    private static final double LITTLE_COMPILING = 0.05;
+    /**
+     * A system is warm when the JIT compilers use less than this share of the CPU time in a pass.
+     */
+    private static final double WARM_JIT_SHARE = 0.05;
 
     private LoadClient() {}
 
-    /** Opens the way to a system, whose servers may still be starting. */
+    /** Connects to a system whose servers may still be starting. */
     @FunctionalInterface
     public interface Connector {
         /**
-         * Connects.
+         * Returns a connected target.
          *
-         * @param addresses as {@code host:port}
-         * @throws Exception whatever is wrong: the process ends with it
+         * @param addresses the servers, as {@code host:port}
+         * @throws Exception on any failure, which terminates the process
          */
         Target connect(List<String> addresses) throws Exception;
     }
 
-    /** What a client process does. */
+    /** The body of a client process. */
     @FunctionalInterface
     public interface Task {
         /**
-         * Does it.
+         * Runs the task.
          *
-         * @throws Exception whatever is wrong: the process ends with it
+         * @throws Exception on any failure, which terminates the process
          */
         void run() throws Exception;
     }
 
-    /** A part of a warm-up. */
+    /** One warm-up pass. */
     @FunctionalInterface
     interface Pass {
         void run(Duration length) throws InterruptedException;
     }
 
     /**
-     * The whole of a client process: connects, waits until the system takes writes, runs the loads,
-     * prints a line for each. Ends the process.
+     * Connects, waits until the system accepts writes, runs the scenarios, prints one result line
+     * for each, and exits the process.
      */
     public static void main(String[] arguments, Connector connector) {
-        endWith(() -> {
+        runAndExit(() -> {
             LoadArguments load = LoadArguments.parse(List.of(arguments));
             try (Target target = connector.connect(load.addresses())) {
                 awaitWrites(target);
@@ -76,8 +84,11 @@ public final class LoadClient {
         });
     }
 
-    /** Runs a task and ends the process, also where a client leaves threads behind. */
-    public static void endWith(Task task) {
+    /**
+     * Runs a task and then exits the process, even if a client library has left non-daemon threads
+     * running.
+     */
+    public static void runAndExit(Task task) {
         int exitCode = 0;
         try {
             task.run();
@@ -89,64 +100,70 @@ public final class LoadClient {
     }
 
     /**
-     * Runs the loads on a system that takes writes.
+     * Runs the scenarios against a system that already accepts writes.
      *
-     * @param out gets one {@link ScenarioResult#toLine()} for each, once it is measured
-     * @throws InterruptedException if the thread is; the loads end
+     * @param out receives one {@link ScenarioResult#toLine()} after each scenario
+     * @throws InterruptedException if the thread is interrupted
      */
     public static void run(Target target, LoadArguments load, PrintStream out)
             throws InterruptedException {
-        DoubleSupplier compiling = JitMonitor.ofTurn()::nextShare;
+        DoubleSupplier compiling = JitMonitor.ofTrial()::nextShare;
         LoadRunner runner =
                 new LoadRunner(
                         target,
                         new DataSet(load.keys(), CONTENDED_KEYS, load.valueBytes(), load.seed()));
         Duration warmedUp =
-                warmUp(load.warmUp(), length -> pass(runner, load.cells(), length), compiling);
-        for (Scenario cell : load.cells()) {
+                warmUp(load.warmUp(), length -> pass(runner, load.scenarios(), length), compiling);
+        for (Scenario scenario : load.scenarios()) {
             LoadResult result =
                     runner.run(
-                            options(cell, load.settling(), load.duration()), ProgressListener.NONE);
+                            options(scenario, load.settling(), load.duration()),
+                            ProgressListener.NONE);
             out.println(
-                    ScenarioResult.of(cell, result, warmedUp, compiling.getAsDouble()).toLine());
+                    ScenarioResult.of(scenario, result, warmedUp, compiling.getAsDouble())
+                            .toLine());
             out.flush();
         }
     }
 
     /**
-     * Runs passes until little is compiled in one, within the bounds.
+     * Runs warm-up passes, within the bounds, until JIT compilation subsides.
      *
-     * @return how long they ran
+     * @return the total warm-up time
      */
     static Duration warmUp(WarmUp bounds, Pass pass, DoubleSupplier compiling)
             throws InterruptedException {
-        Duration passed = Duration.ZERO;
+        Duration elapsed = Duration.ZERO;
         boolean isWarm = false;
-        while (!isWarm && passed.compareTo(bounds.atMost()) < 0) {
-            Duration left = bounds.atMost().minus(passed);
+        while (!isWarm && elapsed.compareTo(bounds.atMost()) < 0) {
+            Duration left = bounds.atMost().minus(elapsed);
             Duration length = left.compareTo(PASS) < 0 ? left : PASS;
             pass.run(length);
-            passed = passed.plus(length);
+            elapsed = elapsed.plus(length);
             isWarm =
-                    compiling.getAsDouble() < LITTLE_COMPILING
-                            && passed.compareTo(bounds.atLeast()) >= 0;
+                    compiling.getAsDouble() < WARM_JIT_SHARE
+                            && elapsed.compareTo(bounds.atLeast()) >= 0;
         }
-        return passed;
+        return elapsed;
     }
 
-    /** All loads, since each makes other code hot. */
-    private static void pass(LoadRunner runner, List<Scenario> cells, Duration length)
+    /** Runs every scenario, because each one exercises different code. */
+    private static void pass(LoadRunner runner, List<Scenario> scenarios, Duration length)
             throws InterruptedException {
-        for (Scenario cell : cells) {
+        for (Scenario scenario : scenarios) {
             runner.run(
-                    options(cell, Duration.ZERO, length.dividedBy(cells.size())),
+                    options(scenario, Duration.ZERO, length.dividedBy(scenarios.size())),
                     ProgressListener.NONE);
         }
     }
 
-    private static LoadOptions options(Scenario cell, Duration settling, Duration duration) {
+    private static LoadOptions options(Scenario scenario, Duration settling, Duration duration) {
         return new LoadOptions(
-                cell.workload(), cell.inFlight(), 0, new WarmUp(settling, settling), duration);
+                scenario.workload(),
+                scenario.inFlight(),
+                0,
+                new WarmUp(settling, settling),
+                duration);
     }
 
     private static void awaitWrites(Target target) throws InterruptedException, TimeoutException {
@@ -157,10 +174,13 @@ public final class LoadClient {
                 return;
             } catch (ExecutionException | TimeoutException | RuntimeException e) {
                 if (System.nanoTime() - deadlineNanos >= 0) {
-                    TimeoutException late =
-                            new TimeoutException(target.name() + " takes no writes: " + e);
-                    late.initCause(e);
-                    throw late;
+                    TimeoutException timeout =
+                            new TimeoutException(
+                                    target.name()
+                                            + " did not accept a write before the timeout: "
+                                            + e);
+                    timeout.initCause(e);
+                    throw timeout;
                 }
                 LockSupport.parkNanos(RETRY_NANOS);
             }

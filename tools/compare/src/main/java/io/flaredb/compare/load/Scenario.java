@@ -4,22 +4,24 @@ import io.flaredb.bench.Workload;
 import java.util.Locale;
 
 /**
- * One of the loads that are compared.
+ * A workload at one concurrency level.
  *
- * @param inFlight operations under way at any time
+ * @param inFlight the number of concurrent operations
  */
 public record Scenario(Workload workload, int inFlight) implements Comparable<Scenario> {
     public Scenario {
         if (inFlight < 1) {
-            throw new IllegalArgumentException("in-flight is " + inFlight + ": at least 1");
+            throw new IllegalArgumentException(
+                    "in-flight is " + inFlight + "; it must be at least 1");
         }
     }
 
-    /** Reads what {@link #toString()} says, for example {@code put:64}. */
+    /** Parses the output of {@link #toString()}, for example {@code put:64}. */
     public static Scenario parse(String text) {
         int colon = text.indexOf(':');
         if (colon < 0) {
-            throw new IllegalArgumentException("no workload:in-flight: " + text);
+            throw new IllegalArgumentException(
+                    "scenario must have the form workload:in-flight, but is " + text);
         }
         return new Scenario(
                 Workload.valueOf(text.substring(0, colon).toUpperCase(Locale.ROOT)),

@@ -6,21 +6,21 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What one load came to: the line by which the client process tells it, as JSON.
+ * The result of one scenario. The client process prints it as one line of JSON.
  *
- * @param cell as {@link Scenario#toString()} says
- * @param perSecond operations answered with success
- * @param p50Micros the half of the operations were answered at least as fast
- * @param p99Micros 99 of 100 were
- * @param warmUpSeconds how long all loads had run before the first was measured
- * @param compilingShare of the processor time of client and servers while it ran, what Java's
- *     compilers took: 0 to 1; 0 also where the system is not Linux
- * @param conflicts swaps that met another version: none are expected
- * @param failures operations that failed
- * @param firstFailure what the first of them said
+ * @param scenario the scenario, formatted by {@link Scenario#toString()}
+ * @param perSecond successful operations per second
+ * @param p50Micros the median latency
+ * @param p99Micros the 99th percentile latency
+ * @param warmUpSeconds the length of the trial's warm-up
+ * @param compilingShare the JIT compilers' share of client and server CPU time, from 0 to 1; always
+ *     0 on platforms other than Linux
+ * @param conflicts the number of CAS conflicts; expected to be 0
+ * @param failures the number of failed operations
+ * @param firstFailure the message of the first failure, or null if there was none
  */
 public record ScenarioResult(
-        String cell,
+        String scenario,
         double perSecond,
         double p50Micros,
         double p99Micros,
@@ -33,9 +33,9 @@ public record ScenarioResult(
     private static final Gson GSON = new Gson();
 
     static ScenarioResult of(
-            Scenario cell, LoadResult result, Duration warmUp, double compilingShare) {
+            Scenario scenario, LoadResult result, Duration warmUp, double compilingShare) {
         return new ScenarioResult(
-                cell.toString(),
+                scenario.toString(),
                 result.perSecond(),
                 result.latencies().p50().toNanos() / 1e3,
                 result.latencies().p99().toNanos() / 1e3,
@@ -46,20 +46,20 @@ public record ScenarioResult(
                 result.firstFailure());
     }
 
-    /** The line of a client process that tells this. */
+    /** Formats this result as an output line. */
     public String toLine() {
         return PREFIX + GSON.toJson(this);
     }
 
-    /** Whether a line of a client process tells a result, rather than how it goes on. */
+    /** Returns whether an output line is a result, as opposed to log output. */
     public static boolean isResult(String line) {
         return line.startsWith(PREFIX);
     }
 
     /**
-     * Reads {@link #toLine()}.
+     * Parses the output of {@link #toLine()}.
      *
-     * @throws com.google.gson.JsonSyntaxException if the line is something else
+     * @throws com.google.gson.JsonSyntaxException if the line is malformed
      */
     public static ScenarioResult parse(String line) {
         return GSON.fromJson(line.substring(PREFIX.length()), ScenarioResult.class);

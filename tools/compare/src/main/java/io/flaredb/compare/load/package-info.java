@@ -1,7 +1,9 @@
 /**
- * The client's side: a process that puts load on one system and prints what it measured.
+ * The client process, which runs the scenarios against one system on its main thread and prints the
+ * results.
  *
- * <p>Knows of FlareDB only what measures, since it runs beside the libraries of all peers.
+ * <p>This package uses only FlareDB's load generator, because it must run on the class path of
+ * every compared system.
  */
 @NullMarked
 package io.flaredb.compare.load;

@@ -24,38 +24,39 @@ import java.util.regex.Pattern;
 import java.util.stream.LongStream;
 
 /**
- * One store of a group that does nothing but replicate, with a FlareDB server's Raft, log and
- * transport. The one that leads puts the load on the group itself, without a network in between.
+ * One node of the bare-Raft baseline: a Raft group with a no-op state machine that uses FlareDB's
+ * Raft implementation, log and transport. The leader generates the load in-process, so no client
+ * network hop is measured.
  */
 final class BareRaftNode {
     private static final long CLUSTER = 1;
     private static final RegionId REGION = new RegionId(1);
-    private static final int OWN_ARGUMENTS = 3;
+    private static final int NODE_ARGUMENTS = 3;
     private static final Duration STOP_GRACE = Duration.ofSeconds(1);
-    private static final Duration LONGEST_WAIT = Duration.ofSeconds(90);
+    private static final Duration ELECTION_TIMEOUT = Duration.ofSeconds(90);
 
     private BareRaftNode() {}
 
     /**
-     * Ends once the first store has measured; the others run until they are ended. The first asks
-     * for the leadership, since the load must be where the leader is.
+     * Runs a node. Node 1 waits to become leader, runs the scenarios and exits. The other nodes
+     * transfer leadership to it and run until they are killed.
      *
-     * <p>Arguments: number of the store from 1, data folder, addresses of all stores; for the first
-     * one then those of {@link LoadArguments}.
+     * <p>Arguments: the node number, starting at 1; the data directory; and the addresses of all
+     * nodes. Node 1 also takes the {@link LoadArguments}.
      */
     public static void main(String[] arguments) {
-        LoadClient.endWith(() -> run(arguments));
+        LoadClient.runAndExit(() -> run(arguments));
     }
 
     private static void run(String[] arguments) throws Exception {
         long self = Long.parseLong(arguments[0]);
-        Path folder = Path.of(arguments[1]);
+        Path directory = Path.of(arguments[1]);
         List<HostAndPort> addresses =
                 Pattern.compile(",").splitAsStream(arguments[2]).map(HostAndPort::parse).toList();
-        if (BusyPoll.isAffordable()) { // as a server does
+        if (BusyPoll.isAffordable()) { // same default as a FlareDB server
             BusyPoll.allow();
         }
-        StorageEngine engine = StorageEngine.open(folder, StorageOptions.defaults());
+        StorageEngine engine = StorageEngine.open(directory, StorageOptions.defaults());
         RaftHost host =
                 RaftHost.open(
                         engine,
@@ -81,30 +82,30 @@ final class BareRaftNode {
         if (self == 1) {
             LoadArguments load =
                     LoadArguments.parse(
-                            List.of(arguments).subList(OWN_ARGUMENTS, arguments.length));
+                            List.of(arguments).subList(NODE_ARGUMENTS, arguments.length));
             awaitLeadership(group);
             LoadClient.run(new ProposalTarget(group), load, System.out);
         } else {
-            giveLeadershipTo(peers.getFirst(), group);
+            keepTransferringLeadershipTo(peers.getFirst(), group);
         }
     }
 
     private static void awaitLeadership(RaftGroup<Long> group) throws Exception {
-        CompletableFuture<Boolean> leads = new CompletableFuture<>();
+        CompletableFuture<Boolean> elected = new CompletableFuture<>();
         group.listen(state -> {
             if (state.role() == GroupState.Role.LEADER) {
-                leads.complete(true);
+                elected.complete(true);
             }
         });
-        leads.get(LONGEST_WAIT.toSeconds(), TimeUnit.SECONDS);
+        elected.get(ELECTION_TIMEOUT.toSeconds(), TimeUnit.SECONDS);
     }
 
-    /** Whenever this store is elected, for as long as the process runs. */
-    private static void giveLeadershipTo(RaftPeer first, RaftGroup<Long> group) {
+    /** Transfers leadership to the first node whenever this node is elected. Never returns. */
+    private static void keepTransferringLeadershipTo(RaftPeer first, RaftGroup<Long> group) {
         while (true) {
             LockSupport.parkNanos(Duration.ofMillis(200).toNanos());
             if (group.state().role() == GroupState.Role.LEADER) {
-                // If it does not get there, it is tried again.
+                // A failed transfer is retried in the next iteration.
                 var _ = group.transferLeadership(first).handle((_, _) -> true).join();
             }
         }

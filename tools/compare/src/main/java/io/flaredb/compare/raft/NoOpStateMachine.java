@@ -11,8 +11,8 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 
 /**
- * Does nothing with entries but to note, once for each run of them, how far it is: without that the
- * log could not be cut. What is left is the Raft library, its log on disk and the transport.
+ * A state machine that ignores its entries, so that the baseline measures only JRaft, the log and
+ * the transport. It records the applied index once per batch, which log compaction requires.
  */
 final class NoOpStateMachine implements StateMachine<Long> {
     private static final Bytes KEY = Bytes.utf8("applied");

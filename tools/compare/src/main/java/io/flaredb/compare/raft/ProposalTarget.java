@@ -7,8 +7,8 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Proposes the value of each put as an entry; there are no keys. A get is a read index and nothing
- * read.
+ * A benchmark target for a bare Raft group. A put proposes its value as a log entry, and a get
+ * performs only a ReadIndex. Keys are ignored.
  */
 final class ProposalTarget extends ComparedTarget {
     private final RaftGroup<Long> group;
@@ -23,7 +23,7 @@ final class ProposalTarget extends ComparedTarget {
         return group.propose(value.unsafeArray());
     }
 
-    /** Reads find nothing anyway. */
+    /** Skips preloading, because no data is stored. */
     @Override
     public CompletableFuture<?> putAll(Map<Bytes, Bytes> entries) {
         return CompletableFuture.completedFuture(null);
@@ -34,7 +34,7 @@ final class ProposalTarget extends ComparedTarget {
         return group.readIndex(RaftGroup.Consistency.READ_INDEX).thenApply(index -> true);
     }
 
-    /** The group is not this one's to close. */
+    /** The caller owns the group. */
     @Override
     public void close() {}
 }

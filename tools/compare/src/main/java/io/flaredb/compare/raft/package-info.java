@@ -1,6 +1,6 @@
 /**
- * The ceiling of replicated writes: stores that replicate entries and do nothing else with them,
- * loaded from within the leader's process.
+ * The bare-Raft baseline, an upper bound for replicated writes. Its nodes replicate entries without
+ * applying them, and the leader's main thread runs the load.
  */
 @NullMarked
 package io.flaredb.compare.raft;

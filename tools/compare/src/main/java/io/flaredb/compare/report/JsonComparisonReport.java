@@ -42,7 +42,7 @@ public final class JsonComparisonReport {
     public static String of(MarkdownReport report) {
         SampleTable samples = report.samples();
         List<ResultJson> results = new ArrayList<>();
-        for (Scenario scenario : samples.cells()) {
+        for (Scenario scenario : samples.scenarios()) {
             for (String system : samples.systems()) {
                 if (!samples.rounds(system, scenario).isEmpty()) {
                     results.add(result(samples, system, scenario));
@@ -59,9 +59,9 @@ public final class JsonComparisonReport {
         return new ResultJson(
                 system,
                 scenario.toString(),
-                samples.spread(system, scenario, ScenarioResult::perSecond).orElseThrow(),
-                samples.spread(system, scenario, ScenarioResult::p50Micros).orElseThrow(),
-                samples.spread(system, scenario, ScenarioResult::p99Micros).orElseThrow(),
+                samples.stats(system, scenario, ScenarioResult::perSecond).orElseThrow(),
+                samples.stats(system, scenario, ScenarioResult::p50Micros).orElseThrow(),
+                samples.stats(system, scenario, ScenarioResult::p99Micros).orElseThrow(),
                 samples.ratio("flaredb", system, scenario).orElse(null),
                 samples.rounds(system, scenario));
     }

@@ -12,24 +12,24 @@ import java.util.Optional;
 import java.util.function.ToDoubleFunction;
 
 /**
- * The report as text: Markdown whose columns line up, so that it also reads well on a terminal.
- * Grows as it is measured; for one thread.
+ * Collects the results of a comparison and formats them as Markdown, with aligned columns for
+ * terminal output. Not thread-safe.
  */
 public final class MarkdownReport {
-    private static final String OURS = "flaredb";
-    private static final List<String> HEAD =
+    private static final String FLAREDB = "flaredb";
+    private static final List<String> HEADER =
             List.of(
-                    "load",
+                    "workload",
                     "in flight",
                     "system",
                     "ops/s",
                     "min..max",
                     "p50 us",
                     "p99 us",
-                    "FlareDB is",
+                    "FlareDB ratio",
                     "min..max",
                     "warm-up s",
-                    "compiling",
+                    "JIT",
                     "rounds");
 
     private final SampleTable samples = new SampleTable();
@@ -38,15 +38,17 @@ public final class MarkdownReport {
     private final List<String> failures = new ArrayList<>();
 
     /**
-     * @param about one line each: how it was measured, and on what
-     * @param missing systems that were not measured, and why
+     * Creates an empty report.
+     *
+     * @param about the header lines that describe the parameters and the machine
+     * @param missing the skipped systems, each with the reason
      */
     public MarkdownReport(List<String> about, Map<String, String> missing) {
         this.about = List.copyOf(about);
         this.missing = Collections.unmodifiableMap(new LinkedHashMap<>(missing));
     }
 
-    /** What was measured, to be added to. */
+    /** Returns the mutable table of results. */
     public SampleTable samples() {
         return samples;
     }
@@ -59,23 +61,23 @@ public final class MarkdownReport {
         return missing;
     }
 
-    /** Notes that a turn was not measured, or not all of it. */
-    public void failed(String what) {
-        failures.add(what);
+    /** Records that a trial failed or was incomplete. */
+    public void failed(String message) {
+        failures.add(message);
     }
 
-    /** What was noted so. */
+    /** Returns the recorded trial failures. */
     public List<String> failures() {
         return List.copyOf(failures);
     }
 
-    /** The whole text. */
+    /** Formats the report. */
     public String markdown() {
         List<String> lines = new ArrayList<>();
-        lines.add("# FlareDB and its peers");
+        lines.add("# FlareDB compared with other systems");
         lines.add("");
         about.forEach(line -> lines.add("- " + line));
-        missing.forEach((name, why) -> lines.add("- skipped " + name + ": " + why));
+        missing.forEach((name, reason) -> lines.add("- skipped " + name + ": " + reason));
         failures.forEach(each -> lines.add("- FAILED: " + each));
         notes().forEach(note -> lines.add("- " + note));
         lines.add("");
@@ -84,15 +86,15 @@ public final class MarkdownReport {
         return String.join("\n", lines);
     }
 
-    /** What went wrong in loads that were measured: then their figures say little. */
+    /** Lists the scenarios with failures or conflicts, whose results are unreliable. */
     private List<String> notes() {
         List<String> notes = new ArrayList<>();
         for (String system : samples.systems()) {
-            for (Scenario cell : samples.cells()) {
-                samples.rounds(system, cell)
+            for (Scenario scenario : samples.scenarios()) {
+                samples.rounds(system, scenario)
                         .forEach((round, result) -> {
                             if (result.failures() > 0 || result.conflicts() > 0) {
-                                notes.add(note(system, cell, round, result));
+                                notes.add(note(system, scenario, round, result));
                             }
                         });
             }
@@ -100,58 +102,64 @@ public final class MarkdownReport {
         return notes;
     }
 
-    private static String note(String system, Scenario cell, int round, ScenarioResult result) {
-        String why = result.firstFailure() == null ? "" : "; " + result.firstFailure();
+    private static String note(String system, Scenario scenario, int round, ScenarioResult result) {
+        String reason = result.firstFailure() == null ? "" : "; " + result.firstFailure();
         return "%s, %s, round %d: %d failures, %d conflicts%s"
-                .formatted(system, cell, round, result.failures(), result.conflicts(), why);
+                .formatted(system, scenario, round, result.failures(), result.conflicts(), reason);
     }
 
     private List<String> table() {
         List<List<String>> rows = new ArrayList<>();
-        rows.add(HEAD);
-        for (Scenario cell : samples.cells()) {
+        rows.add(HEADER);
+        for (Scenario scenario : samples.scenarios()) {
             for (String system : samples.systems()) {
-                samples.spread(system, cell, ScenarioResult::perSecond)
-                        .ifPresent(throughput -> rows.add(row(cell, system, throughput)));
+                samples.stats(system, scenario, ScenarioResult::perSecond)
+                        .ifPresent(throughput -> rows.add(row(scenario, system, throughput)));
             }
         }
         return aligned(rows);
     }
 
-    private List<String> row(Scenario cell, String system, SummaryStats throughput) {
+    private List<String> row(Scenario scenario, String system, SummaryStats throughput) {
         Optional<SummaryStats> ratio =
-                system.equals(OURS) ? Optional.empty() : samples.ratio(OURS, system, cell);
+                system.equals(FLAREDB)
+                        ? Optional.empty()
+                        : samples.ratio(FLAREDB, system, scenario);
         return List.of(
-                cell.workload().name().toLowerCase(Locale.ROOT),
-                Integer.toString(cell.inFlight()),
+                scenario.workload().name().toLowerCase(Locale.ROOT),
+                Integer.toString(scenario.inFlight()),
                 system,
-                whole(throughput.median()),
-                whole(throughput.min()) + ".." + whole(throughput.max()),
-                median(system, cell, ScenarioResult::p50Micros),
-                median(system, cell, ScenarioResult::p99Micros),
-                ratio.map(each -> times(each.median()) + "x").orElse("-"),
-                ratio.map(each -> times(each.min()) + ".." + times(each.max())).orElse("-"),
-                median(system, cell, ScenarioResult::warmUpSeconds),
-                median(system, cell, result -> 100 * result.compilingShare()) + "%",
-                Integer.toString(samples.rounds(system, cell).size()));
+                formatInteger(throughput.median()),
+                formatInteger(throughput.min()) + ".." + formatInteger(throughput.max()),
+                median(system, scenario, ScenarioResult::p50Micros),
+                median(system, scenario, ScenarioResult::p99Micros),
+                ratio.map(each -> formatRatio(each.median()) + "x").orElse("-"),
+                ratio.map(each -> formatRatio(each.min()) + ".." + formatRatio(each.max()))
+                        .orElse("-"),
+                median(system, scenario, ScenarioResult::warmUpSeconds),
+                median(system, scenario, result -> 100 * result.compilingShare()) + "%",
+                Integer.toString(samples.rounds(system, scenario).size()));
     }
 
-    private String median(String system, Scenario cell, ToDoubleFunction<ScenarioResult> figure) {
-        return samples.spread(system, cell, figure).map(each -> whole(each.median())).orElse("-");
+    private String median(
+            String system, Scenario scenario, ToDoubleFunction<ScenarioResult> metric) {
+        return samples.stats(system, scenario, metric)
+                .map(each -> formatInteger(each.median()))
+                .orElse("-");
     }
 
-    private static String whole(double value) {
+    private static String formatInteger(double value) {
         return String.format(Locale.ROOT, "%,.0f", value);
     }
 
-    private static String times(double value) {
+    private static String formatRatio(double value) {
         return String.format(Locale.ROOT, "%.2f", value);
     }
 
-    /** The first row is the head; columns of figures are flush right. */
+    /** Formats a table whose first row is the header. Numeric columns are right-aligned. */
     private static List<String> aligned(List<List<String>> rows) {
         List<Integer> widths = new ArrayList<>();
-        for (int i = 0; i < HEAD.size(); i++) {
+        for (int i = 0; i < HEADER.size(); i++) {
             int column = i;
             widths.add(rows.stream().mapToInt(row -> row.get(column).length()).max().orElseThrow());
         }
@@ -166,7 +174,7 @@ public final class MarkdownReport {
             lines.add(line.toString());
         }
         StringBuilder rule = new StringBuilder("|");
-        for (int i = 0; i < HEAD.size(); i++) {
+        for (int i = 0; i < HEADER.size(); i++) {
             String dashes = "-".repeat(widths.get(i) + 1);
             rule.append(isText(i) ? dashes + "-" : dashes + ":").append('|');
         }

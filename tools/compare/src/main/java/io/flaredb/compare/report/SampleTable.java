@@ -10,58 +10,58 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.ToDoubleFunction;
 
-/** What was measured, by system, load and round. For one thread. */
+/** The results of a comparison, indexed by system, scenario and round. Not thread-safe. */
 public final class SampleTable {
     private final Map<String, Map<Scenario, Map<Integer, ScenarioResult>>> bySystem =
             new LinkedHashMap<>();
 
-    /** Adds a result; one for the same system, load and round is replaced. */
+    /** Adds a result, replacing any earlier one for the same system, scenario and round. */
     public void add(String system, int round, ScenarioResult result) {
         bySystem.computeIfAbsent(system, name -> new TreeMap<>())
-                .computeIfAbsent(Scenario.parse(result.cell()), cell -> new TreeMap<>())
+                .computeIfAbsent(Scenario.parse(result.scenario()), scenario -> new TreeMap<>())
                 .put(round, result);
     }
 
-    /** The systems that were measured at all. */
+    /** Returns the systems that have at least one result. */
     public List<String> systems() {
         return List.copyOf(bySystem.keySet());
     }
 
-    /** The loads that anything was measured with, by workload and operations in flight. */
-    public List<Scenario> cells() {
+    /** Returns the scenarios that have at least one result, ordered by workload and concurrency. */
+    public List<Scenario> scenarios() {
         return bySystem.values().stream()
-                .flatMap(cells -> cells.keySet().stream())
+                .flatMap(scenarios -> scenarios.keySet().stream())
                 .distinct()
                 .sorted()
                 .toList();
     }
 
-    /** By round; empty if nothing was measured. */
-    public Map<Integer, ScenarioResult> rounds(String system, Scenario cell) {
-        return bySystem.getOrDefault(system, Map.of()).getOrDefault(cell, Map.of());
+    /** Returns the results by round; the map is empty if there are none. */
+    public Map<Integer, ScenarioResult> rounds(String system, Scenario scenario) {
+        return bySystem.getOrDefault(system, Map.of()).getOrDefault(scenario, Map.of());
     }
 
-    /** One figure over all rounds; empty if nothing was measured. */
-    public Optional<SummaryStats> spread(
-            String system, Scenario cell, ToDoubleFunction<ScenarioResult> figure) {
+    /** Summarizes one metric over all rounds, or returns empty if there are no results. */
+    public Optional<SummaryStats> stats(
+            String system, Scenario scenario, ToDoubleFunction<ScenarioResult> metric) {
         List<Double> values = new ArrayList<>();
-        rounds(system, cell).values().forEach(each -> values.add(figure.applyAsDouble(each)));
+        rounds(system, scenario).values().forEach(each -> values.add(metric.applyAsDouble(each)));
         return values.isEmpty() ? Optional.empty() : Optional.of(SummaryStats.of(values));
     }
 
     /**
-     * How many times the throughput of one system is that of another, each round by itself: what
-     * disturbs the machine for a while then disturbs both. Empty if they share no round in which
-     * the other got anything done.
+     * Summarizes the throughput of {@code system} divided by that of {@code other}. The ratio is
+     * computed per round, so that a temporary slowdown of the machine affects both sides. Returns
+     * empty if there is no common round in which {@code other} completed an operation.
      */
-    public Optional<SummaryStats> ratio(String system, String other, Scenario cell) {
+    public Optional<SummaryStats> ratio(String system, String other, Scenario scenario) {
         List<Double> ratios = new ArrayList<>();
-        Map<Integer, ScenarioResult> others = rounds(other, cell);
-        rounds(system, cell)
+        Map<Integer, ScenarioResult> others = rounds(other, scenario);
+        rounds(system, scenario)
                 .forEach((round, result) -> {
-                    ScenarioResult against = others.get(round);
-                    if (against != null && against.perSecond() > 0) {
-                        ratios.add(result.perSecond() / against.perSecond());
+                    ScenarioResult reference = others.get(round);
+                    if (reference != null && reference.perSecond() > 0) {
+                        ratios.add(result.perSecond() / reference.perSecond());
                     }
                 });
         return ratios.isEmpty() ? Optional.empty() : Optional.of(SummaryStats.of(ratios));

@@ -3,19 +3,15 @@ package io.flaredb.compare.report;
 import java.util.List;
 
 /**
- * What several measurements of the same thing come to.
+ * The median and range of repeated measurements.
  *
- * @param median the middle one, or the mean of the two in the middle
+ * @param median the middle value, or the mean of the two middle values
  */
 public record SummaryStats(double median, double min, double max) {
-    /**
-     * Of some values.
-     *
-     * @param values at least one
-     */
+    /** Summarizes one or more values. */
     public static SummaryStats of(List<Double> values) {
         if (values.isEmpty()) {
-            throw new IllegalArgumentException("no values");
+            throw new IllegalArgumentException("cannot summarize an empty list");
         }
         List<Double> sorted = values.stream().sorted().toList();
         int half = sorted.size() / 2;

@@ -1,4 +1,7 @@
-/** What the measurements of all rounds come to: medians, spreads, and how FlareDB compares. */
+/**
+ * Aggregates the results of all rounds into medians, ranges and ratios, and formats them as
+ * Markdown and JSON. Used only by the main thread.
+ */
 @NullMarked
 package io.flaredb.compare.report;
 

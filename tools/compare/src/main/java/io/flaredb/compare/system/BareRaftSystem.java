@@ -10,8 +10,8 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * No peer but a ceiling: FlareDB's Raft over its log and its transport, with nothing above it. Its
- * client is the first of the nodes.
+ * Starts the bare-Raft baseline: FlareDB's Raft, log and transport without the key-value layer. The
+ * first node also acts as the client.
  */
 final class BareRaftSystem implements ComparedSystem {
     private static final String MAIN = "io.flaredb.compare.raft.BareRaftNode";
@@ -28,7 +28,7 @@ final class BareRaftSystem implements ComparedSystem {
     }
 
     @Override
-    public Optional<String> unavailable(int nodes) {
+    public Optional<String> skipReason(int nodes) {
         return installation.notBuilt("compare");
     }
 
@@ -38,7 +38,8 @@ final class BareRaftSystem implements ComparedSystem {
     }
 
     @Override
-    public List<String> start(Path folder, int nodes, ProcessGroup processes) throws IOException {
+    public List<String> start(Path directory, int nodes, ProcessGroup processes)
+            throws IOException {
         List<Integer> ports = LoopbackPorts.free(nodes);
         List<String> addresses = ports.stream().map(LoopbackPorts::address).toList();
         for (int i = 2; i <= nodes; i++) {
@@ -46,22 +47,22 @@ final class BareRaftSystem implements ComparedSystem {
                     ports.get(i - 1),
                     processes.start(
                             "raft-" + i,
-                            installation.java(MAIN, own(i, folder, addresses)),
+                            installation.java(MAIN, nodeArguments(i, directory, addresses)),
                             Map.of()));
         }
         return addresses;
     }
 
-    private static List<String> own(int number, Path folder, List<String> addresses) {
+    private static List<String> nodeArguments(int number, Path directory, List<String> addresses) {
         return List.of(
                 Integer.toString(number),
-                folder.resolve("raft-" + number).toString(),
+                directory.resolve("raft-" + number).toString(),
                 String.join(",", addresses));
     }
 
     @Override
-    public List<String> client(Path folder, LoadArguments load) {
-        List<String> arguments = new ArrayList<>(own(1, folder, load.addresses()));
+    public List<String> client(Path directory, LoadArguments load) {
+        List<String> arguments = new ArrayList<>(nodeArguments(1, directory, load.addresses()));
         arguments.addAll(load.toArguments());
         return installation.java(MAIN, arguments);
     }

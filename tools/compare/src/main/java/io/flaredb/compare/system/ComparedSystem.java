@@ -7,23 +7,25 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 
-/** A system that is measured: how its servers are started, and the client that loads it. */
+/**
+ * A system under comparison. It starts its servers and supplies the command for its client process.
+ */
 public interface ComparedSystem {
-    /** What reports call it, and the option {@code --systems}. */
+    /** Returns the name used in reports and in {@code --systems}. */
     String name();
 
-    /** Why it cannot be measured on so many nodes; empty: it can. */
-    Optional<String> unavailable(int nodes);
+    /** Returns the reason why the system cannot run with this many nodes, or empty if it can. */
+    Optional<String> skipReason(int nodes);
 
     /**
-     * The program and its version, as it says itself; empty of what is built into {@code
-     * rdb-compare}, whose version never changes without FlareDB's.
+     * Returns the version that the program reports. Empty for systems that are dependencies of this
+     * module, whose versions are fixed by the FlareDB version.
      */
     default Optional<String> version() {
         return Optional.empty();
     }
 
-    /** Whether it can do what a workload asks. */
+    /** Returns whether the system supports the workload. */
     default boolean supports(Workload workload) {
         return switch (workload) {
             case PUT, GET, CAS -> true;
@@ -32,15 +34,15 @@ public interface ComparedSystem {
     }
 
     /**
-     * Starts servers without data; returns once they listen, which may be before they serve.
+     * Starts servers without data and waits until they listen. They may not accept requests yet.
      *
-     * @param folder of their data, empty
-     * @return the addresses that the client is to be given
-     * @throws IOException if a file cannot be written or a program not be started
-     * @throws IllegalStateException if a server ends or takes too long
+     * @param directory an empty directory for their data
+     * @return the addresses to pass to the client
+     * @throws IOException if a file cannot be written or a program cannot be started
+     * @throws IllegalStateException if a server exits or does not listen in time
      */
-    List<String> start(Path folder, int nodes, ProcessGroup processes) throws IOException;
+    List<String> start(Path directory, int nodes, ProcessGroup processes) throws IOException;
 
-    /** The command of the client process. */
-    List<String> client(Path folder, LoadArguments load);
+    /** Returns the command line of the client process. */
+    List<String> client(Path directory, LoadArguments load);
 }

@@ -11,9 +11,11 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
-/** etcd. Besides addresses it is told only to make room for what the load writes. */
+/** Starts an etcd cluster with default settings, except for a larger storage quota. */
 final class EtcdSystem implements ComparedSystem {
-    /** The history of all keys is kept; the default, 2 GB, would end a long run. */
+    /**
+     * etcd keeps the history of every key, so a long run would exceed the default quota of 2 GB.
+     */
     private static final long QUOTA_BYTES = 8L << 30;
 
     private final Installation installation;
@@ -28,9 +30,9 @@ final class EtcdSystem implements ComparedSystem {
     }
 
     @Override
-    public Optional<String> unavailable(int nodes) {
+    public Optional<String> skipReason(int nodes) {
         return installation.etcd() == null
-                ? Optional.of("no etcd on this machine, and none could be fetched")
+                ? Optional.of("etcd is not installed and could not be downloaded")
                 : Optional.empty();
     }
 
@@ -43,10 +45,11 @@ final class EtcdSystem implements ComparedSystem {
     }
 
     @Override
-    public List<String> start(Path folder, int nodes, ProcessGroup processes) throws IOException {
+    public List<String> start(Path directory, int nodes, ProcessGroup processes)
+            throws IOException {
         @Nullable Path program = installation.etcd();
         if (program == null) {
-            throw new IllegalStateException("no etcd");
+            throw new IllegalStateException("etcd is not installed");
         }
         List<Integer> ports = LoopbackPorts.free(2 * nodes);
         List<Integer> clients = ports.subList(0, nodes);
@@ -62,7 +65,7 @@ final class EtcdSystem implements ComparedSystem {
                     List.of(
                             program.toString(),
                             "--name=" + name,
-                            "--data-dir=" + folder.resolve(name),
+                            "--data-dir=" + directory.resolve(name),
                             "--listen-client-urls=" + url(clients.get(i)),
                             "--advertise-client-urls=" + url(clients.get(i)),
                             "--listen-peer-urls=" + url(peers.get(i)),
@@ -85,7 +88,7 @@ final class EtcdSystem implements ComparedSystem {
     }
 
     @Override
-    public List<String> client(Path folder, LoadArguments load) {
+    public List<String> client(Path directory, LoadArguments load) {
         return installation.driver("EtcdTarget", load.toArguments());
     }
 }

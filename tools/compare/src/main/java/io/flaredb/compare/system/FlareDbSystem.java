@@ -12,13 +12,15 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** A placement driver and as many servers as nodes, all with what holds by default. */
+/** Starts a placement driver and one FlareDB server per node, with default settings. */
 final class FlareDbSystem implements ComparedSystem {
     private final Installation installation;
     private final List<Bytes> splitKeys;
 
     /**
-     * @param splitKeys where its regions meet, text without commas; none: it has one
+     * Creates the system.
+     *
+     * @param splitKeys the region boundaries, as text without commas; empty for a single region
      */
     FlareDbSystem(Installation installation, List<Bytes> splitKeys) {
         this.installation = installation;
@@ -31,7 +33,7 @@ final class FlareDbSystem implements ComparedSystem {
     }
 
     @Override
-    public Optional<String> unavailable(int nodes) {
+    public Optional<String> skipReason(int nodes) {
         return Files.isRegularFile(installation.root().resolve("rdb-cli/target/flaredb.jar"))
                 ? Optional.empty()
                 : Optional.of("rdb-cli is not built");
@@ -46,17 +48,21 @@ final class FlareDbSystem implements ComparedSystem {
     }
 
     @Override
-    public List<String> start(Path folder, int nodes, ProcessGroup processes) throws IOException {
+    public List<String> start(Path directory, int nodes, ProcessGroup processes)
+            throws IOException {
         List<Integer> ports = LoopbackPorts.free(nodes + 1);
         int pdPort = ports.getFirst();
         String pd = LoopbackPorts.address(pdPort);
         LoopbackPorts.awaitListening(
                 pdPort,
-                processes.start("pd", command("pd", folder.resolve("pd"), pd), environment()));
+                processes.start("pd", command("pd", directory.resolve("pd"), pd), environment()));
         for (int i = 1; i <= nodes; i++) {
             int port = ports.get(i);
             List<String> command =
-                    command("server", folder.resolve("server-" + i), LoopbackPorts.address(port));
+                    command(
+                            "server",
+                            directory.resolve("server-" + i),
+                            LoopbackPorts.address(port));
             command.addAll(List.of("--pd", pd, "--initial-replicas", Integer.toString(nodes)));
             if (!splitKeys.isEmpty()) {
                 command.add("--initial-regions");
@@ -68,11 +74,11 @@ final class FlareDbSystem implements ComparedSystem {
         return List.of(pd);
     }
 
-    private List<String> command(String word, Path data, String address) {
+    private List<String> command(String subcommand, Path data, String address) {
         return new ArrayList<>(
                 List.of(
                         installation.flaredb().toString(),
-                        word,
+                        subcommand,
                         "--data-dir",
                         data.toString(),
                         "--addr",
@@ -88,7 +94,7 @@ final class FlareDbSystem implements ComparedSystem {
     }
 
     @Override
-    public List<String> client(Path folder, LoadArguments load) {
+    public List<String> client(Path directory, LoadArguments load) {
         return installation.driver("FlareDbLoad", load.toArguments());
     }
 }

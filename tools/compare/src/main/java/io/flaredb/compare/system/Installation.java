@@ -9,18 +9,18 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where the programs are.
+ * Locates the programs of the compared systems and builds their command lines.
  *
- * @param root of the FlareDB source tree, which is built
- * @param commit that it was built of; null: not known
- * @param etcd the program; null: there is none
- * @param redis the program {@code redis-server}; null: there is none
+ * @param root the root of the built FlareDB source tree
+ * @param commit the commit that was built, or null if unknown
+ * @param etcd the {@code etcd} executable, or null if unavailable
+ * @param redis the {@code redis-server} executable, or null if unavailable
  */
 public record Installation(
         Path root, @Nullable String commit, @Nullable Path etcd, @Nullable Path redis) {
     private static final String DRIVERS = "io.flaredb.compare.driver.";
 
-    /** All systems, in the order in which they are measured first. */
+    /** Returns all systems in their default order. */
     public List<ComparedSystem> systems() {
         return List.of(
                 new FlareDbSystem(this, List.of()),
@@ -33,9 +33,9 @@ public record Installation(
     }
 
     /**
-     * FlareDB with so many regions that share a load evenly.
+     * Returns a FlareDB system whose keys are split evenly across regions.
      *
-     * @param keys of the load; at least as many
+     * @param keys the benchmark's key count; at least {@code regions}
      */
     public ComparedSystem withRegions(int regions, int keys) {
         return new FlareDbSystem(this, DataSet.splitKeys(keys, regions));
@@ -45,18 +45,21 @@ public record Installation(
         return root.resolve("bin/flaredb");
     }
 
-    /** A Java process with what {@code rdb-compare} knows. */
+    /** Returns the command for a JVM with the class path of {@code rdb-compare}. */
     List<String> java(String main, List<String> arguments) {
         return java(
                 root.resolve("tools/compare/target"), "rdb-compare", List.of(), main, arguments);
     }
 
-    /** A client process of a driver in {@code rdb-compare}. */
+    /** Returns the command for the client process of a driver in {@code rdb-compare}. */
     List<String> driver(String name, List<String> arguments) {
         return java(DRIVERS + name, arguments);
     }
 
-    /** A Java process with what {@code rdb-compare-rheakv} knows, which are older libraries. */
+    /**
+     * Returns the command for a JVM with the class path of {@code rdb-compare-rheakv}, which has
+     * older libraries.
+     */
     List<String> rheaKv(String main, List<String> arguments) {
         List<String> opens = new ArrayList<>();
         for (String each :
@@ -89,7 +92,8 @@ public record Installation(
         command.addAll(JvmFlags.FLAGS);
         command.addAll(flags);
         command.add("-cp");
-        command.add(target.resolve(jar + ".jar").toString()); // which names its libraries
+        // Its manifest lists the dependencies.
+        command.add(target.resolve(jar + ".jar").toString());
         command.add(main);
         command.addAll(arguments);
         return command;
@@ -99,11 +103,11 @@ public record Installation(
         return Path.of(System.getProperty("java.home"));
     }
 
-    /** Why a module's programs cannot be started. */
+    /** Returns an error message if the module under {@code tools/} has not been built. */
     Optional<String> notBuilt(String module) {
         Path jar = root.resolve("tools/" + module + "/target/rdb-" + module + ".jar");
         return Files.isRegularFile(jar)
                 ? Optional.empty()
-                : Optional.of("tools/" + module + " is not built: no " + jar);
+                : Optional.of("tools/" + module + " is not built; missing " + jar);
     }
 }

@@ -11,19 +11,20 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
 
-/** Ports on loopback. */
+/** Finds free loopback ports and waits for servers to listen on them. */
 final class LoopbackPorts {
-    // Below Linux's ephemeral ports, which a connection of somebody else may take meanwhile.
+    // Below Linux's ephemeral range, where an outgoing connection could take the port before the
+    // server binds it.
     private static final int FIRST = 10_240;
     private static final int LAST = 32_767;
 
-    private static final long LONGEST_NANOS = TimeUnit.SECONDS.toNanos(90);
+    private static final long STARTUP_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(90);
     private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
     private static final int CONNECT_MILLIS = 1_000;
 
     private LoopbackPorts() {}
 
-    /** A port that nobody listens on. */
+    /** Returns a port that is currently free. */
     static int free() {
         while (true) {
             int port = ThreadLocalRandom.current().nextInt(FIRST, LAST + 1);
@@ -37,12 +38,12 @@ final class LoopbackPorts {
         try (ServerSocket socket = new ServerSocket()) {
             socket.bind(local(port));
             return true;
-        } catch (IOException taken) {
+        } catch (IOException inUse) {
             return false;
         }
     }
 
-    /** So many different ports that nobody listens on. */
+    /** Returns {@code count} distinct ports that are currently free. */
     static List<Integer> free(int count) {
         return Stream.generate(LoopbackPorts::free).distinct().limit(count).toList();
     }
@@ -56,20 +57,20 @@ final class LoopbackPorts {
     }
 
     /**
-     * Waits until a process listens.
+     * Waits until a process listens on the port.
      *
-     * @throws IllegalStateException if it ends before that, or takes more than 90 s
+     * @throws IllegalStateException if the process exits first or does not listen within 90 s
      */
     static void awaitListening(int port, ProcessGroup.Child child) {
-        long deadlineNanos = System.nanoTime() + LONGEST_NANOS;
+        long deadlineNanos = System.nanoTime() + STARTUP_TIMEOUT_NANOS;
         while (!listens(port)) {
             if (!child.process().isAlive()) {
                 throw new IllegalStateException(
-                        child.name() + " ended at its start:\n" + child.lastWords());
+                        child.name() + " exited during startup:\n" + child.outputTail());
             }
             if (System.nanoTime() - deadlineNanos >= 0) {
                 throw new IllegalStateException(
-                        child.name() + " does not listen:\n" + child.lastWords());
+                        child.name() + " did not start listening in time:\n" + child.outputTail());
             }
             LockSupport.parkNanos(RETRY_NANOS);
         }
@@ -79,7 +80,7 @@ final class LoopbackPorts {
         try (Socket socket = new Socket()) {
             socket.connect(local(port), CONNECT_MILLIS);
             return true;
-        } catch (IOException notYet) {
+        } catch (IOException notListening) {
             return false;
         }
     }

@@ -11,18 +11,18 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
 
 /**
- * The child processes of one turn. What they print goes to a file each. They are ended when this is
- * closed, or by {@link #endAll}.
+ * The child processes of one trial. Each writes its output to its own log file. They are killed by
+ * {@link #close} or {@link #killAll}.
  *
- * <p>For one thread, but for {@link #endAll}.
+ * <p>Instances are not thread-safe. The static methods may be called from any thread.
  */
 public final class ProcessGroup implements AutoCloseable {
     private static final Set<Process> RUNNING = ConcurrentHashMap.newKeySet();
-    private static volatile boolean ending;
+    private static volatile boolean shuttingDown;
 
     private static final int SHOWN_LINES = 12;
 
-    /** Variables by which whoever runs this sets up servers and JVMs. */
+    /** Environment variables that would change the configuration of a server or JVM. */
     private static final Pattern SETTINGS =
             Pattern.compile("FLAREDB_.*|ETCD_.*|_JAVA_OPTIONS|JAVA_TOOL_OPTIONS|JDK_JAVA_OPTIONS");
 
@@ -31,8 +31,10 @@ public final class ProcessGroup implements AutoCloseable {
     private final List<Process> processes = new ArrayList<>();
 
     /**
-     * @param logs folder of the files, which exists
-     * @param prefix of their names
+     * Creates an empty group.
+     *
+     * @param logs an existing directory for the log files
+     * @param prefix the prefix of their names
      */
     public ProcessGroup(Path logs, String prefix) {
         this.logs = logs;
@@ -40,38 +42,39 @@ public final class ProcessGroup implements AutoCloseable {
     }
 
     /**
-     * One of the processes.
+     * A child process.
      *
-     * @param output all that it printed, standard output and errors
+     * @param output the file that receives its stdout and stderr
      */
     public record Child(String name, Process process, Path output) {
-        /** The last lines that it printed, for the message of a failure. */
-        public String lastWords() {
+        /** Returns the last lines of output, for use in an error message. */
+        public String outputTail() {
             try {
                 List<String> lines = Files.readAllLines(output);
                 return String.join(
                         "\n", lines.subList(Math.max(0, lines.size() - SHOWN_LINES), lines.size()));
             } catch (IOException e) {
-                return "(no output: " + e + ")";
+                return "(cannot read the output: " + e + ")";
             }
         }
     }
 
     /**
-     * Starts a process in the folder of the files.
+     * Starts a process with the log directory as its working directory.
      *
-     * @param name of its file, in place of which it is written if there is one: what an earlier run
-     *     measured must not count for this one
-     * @param command with absolute paths
-     * @throws IOException if there is no such program
+     * @param name names the log file. An existing file is overwritten, so results from an earlier
+     *     run are not read again
+     * @param command the command line, with absolute paths
+     * @throws IOException if the program cannot be started
      */
     public Child start(String name, List<String> command, Map<String, String> environment)
             throws IOException {
         Path output = logs.resolve(prefix + "-" + name + ".log");
         ProcessBuilder builder = new ProcessBuilder(command);
-        // Some write files where they were started: RheaKV its threads when it refuses a task.
+        // Some programs write to their working directory; RheaKV dumps its threads there when it
+        // rejects a task.
         builder.directory(logs.toFile());
-        // The settings of whoever runs this must not reach what is measured.
+        // The user's environment must not affect the systems under test.
         builder.environment().keySet().removeIf(key -> SETTINGS.matcher(key).matches());
         builder.environment().putAll(environment);
         builder.redirectErrorStream(true);
@@ -79,30 +82,30 @@ public final class ProcessGroup implements AutoCloseable {
         Process process = builder.start();
         processes.add(process);
         RUNNING.add(process);
-        if (ending) { // perhaps too late for endAll() to have seen this one
+        if (shuttingDown) { // A concurrent killAll() may have missed this process.
             process.destroyForcibly();
-            throw new IllegalStateException("ending: " + name + " is not started");
+            throw new IllegalStateException("shutting down; " + name + " was not started");
         }
         process.getOutputStream().close();
         return new Child(name, process, output);
     }
 
     /**
-     * Ends the processes of all turns, as {@link #close} does, and lets no new ones start: for the
-     * end of this JVM. Any thread.
+     * Kills the processes of all groups and prevents new ones from starting. Called at JVM
+     * shutdown.
      */
-    public static void endAll() {
-        ending = true;
+    public static void killAll() {
+        shuttingDown = true;
         RUNNING.forEach(Process::destroyForcibly);
         RUNNING.forEach(process -> process.onExit().join());
     }
 
-    /** Whether {@link #endAll} was called. */
-    public static boolean isEnding() {
-        return ending;
+    /** Returns whether {@link #killAll} has been called. */
+    public static boolean isShuttingDown() {
+        return shuttingDown;
     }
 
-    /** Ends all of them as {@code kill -9} does, and waits until they are gone. */
+    /** Kills this group's processes with SIGKILL and waits for them to exit. */
     @Override
     public void close() {
         processes.forEach(Process::destroyForcibly);

@@ -8,14 +8,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** What a program says of itself. */
+/** Queries the version of an external program. */
 final class ProgramVersion {
     private ProgramVersion() {}
 
     /**
-     * The first line that a command prints, which names the program and its version.
+     * Runs a version command.
      *
-     * @return empty if there is none, or no such command: a report then says less
+     * @return the first line of its output, or empty if there is none or the command cannot be run
      */
     static Optional<String> of(List<String> command, Map<String, String> environment) {
         ProcessBuilder builder = new ProcessBuilder(command);

@@ -8,7 +8,10 @@ import java.util.Map;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** Redis, which syncs its log before it answers, and neither copies nor rewrites it meanwhile. */
+/**
+ * Starts Redis with an append-only file that is synced before each response. Snapshots and AOF
+ * rewrites are disabled.
+ */
 final class RedisSystem implements ComparedSystem {
     private final Installation installation;
     private final String name;
@@ -20,12 +23,12 @@ final class RedisSystem implements ComparedSystem {
         this.driver = driver;
     }
 
-    /** With the client as it comes. */
+    /** Returns Redis with the default client settings. */
     static RedisSystem plain(Installation installation) {
         return new RedisSystem(installation, "redis", "RedisTarget");
     }
 
-    /** With a client that puts what is ready together into one write. */
+    /** Returns Redis with a client that batches commands into fewer socket writes. */
     static RedisSystem merged(Installation installation) {
         return new RedisSystem(installation, "redis-merged", "RedisMergedLoad");
     }
@@ -36,12 +39,12 @@ final class RedisSystem implements ComparedSystem {
     }
 
     @Override
-    public Optional<String> unavailable(int nodes) {
+    public Optional<String> skipReason(int nodes) {
         if (nodes > 1) {
-            return Optional.of("Redis answers before other nodes have what was written");
+            return Optional.of("Redis acknowledges writes before they are replicated");
         }
         return installation.redis() == null
-                ? Optional.of("no redis-server on this machine, and none could be fetched")
+                ? Optional.of("redis-server is not installed and could not be downloaded")
                 : Optional.empty();
     }
 
@@ -54,10 +57,11 @@ final class RedisSystem implements ComparedSystem {
     }
 
     @Override
-    public List<String> start(Path folder, int nodes, ProcessGroup processes) throws IOException {
+    public List<String> start(Path directory, int nodes, ProcessGroup processes)
+            throws IOException {
         @Nullable Path program = installation.redis();
         if (program == null) {
-            throw new IllegalStateException("no redis-server");
+            throw new IllegalStateException("redis-server is not installed");
         }
         int port = LoopbackPorts.free();
         List<String> command =
@@ -68,7 +72,7 @@ final class RedisSystem implements ComparedSystem {
                         "--bind",
                         "127.0.0.1",
                         "--dir",
-                        folder.toString(),
+                        directory.toString(),
                         "--appendonly",
                         "yes",
                         "--appendfsync",
@@ -82,7 +86,7 @@ final class RedisSystem implements ComparedSystem {
     }
 
     @Override
-    public List<String> client(Path folder, LoadArguments load) {
+    public List<String> client(Path directory, LoadArguments load) {
         return installation.driver(driver, load.toArguments());
     }
 }

@@ -9,7 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** RheaKV: one region, its Raft log synced, no placement driver. */
+/** Starts RheaKV with one region, a synced Raft log and no placement driver. */
 final class RheaKvSystem implements ComparedSystem {
     private final Installation installation;
 
@@ -23,18 +23,19 @@ final class RheaKvSystem implements ComparedSystem {
     }
 
     @Override
-    public Optional<String> unavailable(int nodes) {
+    public Optional<String> skipReason(int nodes) {
         return installation.notBuilt("compare-rheakv");
     }
 
     @Override
-    public List<String> start(Path folder, int nodes, ProcessGroup processes) throws IOException {
+    public List<String> start(Path directory, int nodes, ProcessGroup processes)
+            throws IOException {
         List<Integer> ports = LoopbackPorts.free(nodes);
         List<String> addresses = ports.stream().map(LoopbackPorts::address).toList();
         List<ProcessGroup.Child> children = new ArrayList<>();
         for (int i = 0; i < nodes; i++) {
             String name = "rheakv-" + i;
-            Path data = Files.createDirectories(folder.resolve(name));
+            Path data = Files.createDirectories(directory.resolve(name));
             children.add(
                     processes.start(
                             name,
@@ -53,7 +54,7 @@ final class RheaKvSystem implements ComparedSystem {
     }
 
     @Override
-    public List<String> client(Path folder, LoadArguments load) {
+    public List<String> client(Path directory, LoadArguments load) {
         return installation.rheaKv("RheaKvTarget", load.toArguments());
     }
 }

@@ -9,7 +9,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** ZooKeeper, with what holds by default: it syncs its log before it answers. */
+/**
+ * Starts ZooKeeper with its default durability: the transaction log is synced before each response.
+ */
 final class ZooKeeperSystem implements ComparedSystem {
     private final Installation installation;
 
@@ -23,12 +25,13 @@ final class ZooKeeperSystem implements ComparedSystem {
     }
 
     @Override
-    public Optional<String> unavailable(int nodes) {
+    public Optional<String> skipReason(int nodes) {
         return installation.notBuilt("compare");
     }
 
     @Override
-    public List<String> start(Path folder, int nodes, ProcessGroup processes) throws IOException {
+    public List<String> start(Path directory, int nodes, ProcessGroup processes)
+            throws IOException {
         List<Integer> ports = LoopbackPorts.free(3 * nodes);
         List<Integer> clients = ports.subList(0, nodes);
         List<String> members = new ArrayList<>();
@@ -39,7 +42,7 @@ final class ZooKeeperSystem implements ComparedSystem {
         }
         List<ProcessGroup.Child> children = new ArrayList<>();
         for (int i = 1; i <= nodes; i++) {
-            Path data = Files.createDirectories(folder.resolve("zookeeper-" + i));
+            Path data = Files.createDirectories(directory.resolve("zookeeper-" + i));
             Files.writeString(data.resolve("myid"), Integer.toString(i));
             List<String> settings =
                     new ArrayList<>(
@@ -52,7 +55,7 @@ final class ZooKeeperSystem implements ComparedSystem {
                                     "initLimit=10",
                                     "syncLimit=5"));
             settings.addAll(members);
-            Path file = Files.write(folder.resolve("zookeeper-" + i + ".cfg"), settings);
+            Path file = Files.write(directory.resolve("zookeeper-" + i + ".cfg"), settings);
             children.add(
                     processes.start(
                             "zookeeper-" + i,
@@ -68,7 +71,7 @@ final class ZooKeeperSystem implements ComparedSystem {
     }
 
     @Override
-    public List<String> client(Path folder, LoadArguments load) {
+    public List<String> client(Path directory, LoadArguments load) {
         return installation.driver("ZooKeeperTarget", load.toArguments());
     }
 }

@@ -1,5 +1,6 @@
 /**
- * The server processes of each system: how they are started, and what they need to be installed.
+ * Locates, starts and stops the server processes of each compared system. Used by the main thread
+ * and the shutdown hook.
  */
 @NullMarked
 package io.flaredb.compare.system;

@@ -15,41 +15,41 @@ class JitMonitorTest {
     @TempDir Path proc;
 
     @Test
-    void tellsTheCompilersShareOfAllProcessesSinceItWasLastAsked() throws IOException {
-        JitMonitor watch = new JitMonitor(List.of(proc.resolve("1"), proc.resolve("2")));
+    void reportsCompilerShareAcrossProcessesSincePreviousCall() throws IOException {
+        JitMonitor monitor = new JitMonitor(List.of(proc.resolve("1"), proc.resolve("2")));
         thread(1, 10, "C2 CompilerThre", 500, 100);
         thread(1, 11, "rpc (a) 1", 100, 100);
         thread(2, 20, "C1 CompilerThre", 200, 0);
-        assertThat(watch.nextShare()).isEqualTo(0.8);
+        assertThat(monitor.nextShare()).isEqualTo(0.8);
 
         thread(1, 10, "C2 CompilerThre", 510, 100);
         thread(1, 11, "rpc (a) 1", 150, 140);
 
-        assertThat(watch.nextShare()).isEqualTo(0.1);
+        assertThat(monitor.nextShare()).isEqualTo(0.1);
     }
 
     @Test
-    void aCompilerThatHasEndedTakesNothingFromOneThatHasBegun() throws IOException {
-        JitMonitor watch = new JitMonitor(List.of(proc.resolve("1")));
+    void exitedCompilerThreadDoesNotOffsetNewOne() throws IOException {
+        JitMonitor monitor = new JitMonitor(List.of(proc.resolve("1")));
         Path ended = thread(1, 10, "C2 CompilerThre", 900, 0);
-        watch.nextShare();
+        monitor.nextShare();
 
         Files.delete(ended);
         thread(1, 11, "C2 CompilerThre", 25, 0);
         thread(1, 12, "rpc", 75, 0);
 
-        assertThat(watch.nextShare()).isEqualTo(0.25);
+        assertThat(monitor.nextShare()).isEqualTo(0.25);
     }
 
     @Test
-    void seesNoCompilingWhereNothingIsToldOfProcesses() {
+    void reportsZeroWithoutProcFileSystem() {
         assertThat(new JitMonitor(List.of(proc.resolve("1"))).nextShare()).isZero();
     }
 
     @Test
     @EnabledOnOs(OS.LINUX)
-    void knowsTheCompilersOfThisJava() {
-        assertThat(JitMonitor.ofTurn().nextShare()).isStrictlyBetween(0.0, 1.0);
+    void recognizesCompilerThreadsOfThisJvm() {
+        assertThat(JitMonitor.ofTrial().nextShare()).isStrictlyBetween(0.0, 1.0);
     }
 
     private Path thread(int process, int id, String name, long userTicks, long systemTicks)

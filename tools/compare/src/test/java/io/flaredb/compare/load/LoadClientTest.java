@@ -30,12 +30,12 @@ class LoadClientTest {
                     1);
 
     @Test
-    void passesItsArgumentsThroughACommandLine() {
+    void roundTripsArguments() {
         assertThat(LoadArguments.parse(QUICK.toArguments())).isEqualTo(QUICK);
     }
 
     @Test
-    void passesItsResultsThroughALine() {
+    void roundTripsResultLine() {
         ScenarioResult result =
                 new ScenarioResult("put:64", 12_345.5, 10.25, 99, 24, 0.03, 1, 2, "why");
 
@@ -45,36 +45,38 @@ class LoadClientTest {
     }
 
     @Test
-    void refusesALoadThatIsNone() {
+    void rejectsMalformedScenario() {
         assertThatIllegalArgumentException().isThrownBy(() -> Scenario.parse("put"));
         assertThatIllegalArgumentException().isThrownBy(() -> Scenario.parse("put:0"));
         assertThatIllegalArgumentException().isThrownBy(() -> Scenario.parse("sing:1"));
     }
 
     @Test
-    void warmsUpUntilLittleIsCompiled() throws InterruptedException {
+    void warmsUpUntilJitCompilationSubsides() throws InterruptedException {
         assertThat(passes(10, 100, 0.4, 0.2, 0.06, 0.04)).containsExactly(8L, 8L, 8L, 8L);
     }
 
     @Test
-    void warmsUpForTheLeastTimeAlsoWhereNothingIsCompiled() throws InterruptedException {
+    void warmsUpForMinimumTimeWithoutJitCompilation() throws InterruptedException {
         assertThat(passes(20, 100, 0, 0, 0)).containsExactly(8L, 8L, 8L);
     }
 
     @Test
-    void warmsUpNoLongerThanItsLimit() throws InterruptedException {
+    void stopsWarmUpAtMaximumTime() throws InterruptedException {
         assertThat(passes(0, 19, 0.4, 0.4, 0.4)).containsExactly(8L, 8L, 3L);
         assertThat(passes(0, 0)).isEmpty();
     }
 
-    /** The seconds of each, where the compilers take these shares one after the other. */
-    private static List<Long> passes(int leastSeconds, int mostSeconds, double... compiling)
+    /**
+     * Returns the length of each warm-up pass in seconds, given the JIT share that each pass
+     * reports.
+     */
+    private static List<Long> passes(int minSeconds, int maxSeconds, double... compiling)
             throws InterruptedException {
         List<Long> passes = new ArrayList<>();
         Duration warmedUp =
                 LoadClient.warmUp(
-                        new WarmUp(
-                                Duration.ofSeconds(leastSeconds), Duration.ofSeconds(mostSeconds)),
+                        new WarmUp(Duration.ofSeconds(minSeconds), Duration.ofSeconds(maxSeconds)),
                         length -> passes.add(length.toSeconds()),
                         DoubleStream.of(compiling).iterator()::nextDouble);
         assertThat(warmedUp).hasSeconds(passes.stream().mapToLong(each -> each).sum());
@@ -82,7 +84,7 @@ class LoadClientTest {
     }
 
     @Test
-    void measuresEachLoadWithItsKeysWrittenBefore() throws InterruptedException {
+    void preloadsKeysAndMeasuresEachScenario() throws InterruptedException {
         ByteArrayOutputStream printed = new ByteArrayOutputStream();
         MapTarget target = new MapTarget();
 
@@ -93,11 +95,12 @@ class LoadClientTest {
         List<ScenarioResult> results =
                 printed.toString(UTF_8).lines().map(ScenarioResult::parse).toList();
         assertThat(results)
-                .extracting(ScenarioResult::cell)
+                .extracting(ScenarioResult::scenario)
                 .containsExactly("get:1", "put:4", "cas:4");
         assertThat(results)
                 .allSatisfy(result -> {
-                    assertThat(result.p50Micros()).isPositive(); // one was done, however late
+                    // At least one operation completed, possibly late.
+                    assertThat(result.p50Micros()).isPositive();
                     assertThat(result.failures()).as("%s", result.firstFailure()).isZero();
                     assertThat(result.conflicts()).isZero();
                 });

@@ -9,11 +9,14 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 
-/** A system in memory, to have the load without the servers. Answers on a thread of its own. */
+/**
+ * An in-memory target for testing the client without servers. Operations complete on a separate
+ * thread.
+ */
 final class MapTarget extends ComparedTarget {
     final Map<ByteBuffer, Bytes> raw = new ConcurrentHashMap<>();
     final Map<ByteBuffer, Long> versions = new ConcurrentHashMap<>();
-    private final ExecutorService answering = Executors.newSingleThreadExecutor();
+    private final ExecutorService executor = Executors.newSingleThreadExecutor();
 
     MapTarget() {
         super("map");
@@ -22,25 +25,25 @@ final class MapTarget extends ComparedTarget {
     @Override
     public CompletableFuture<?> put(Bytes key, Bytes value) {
         return CompletableFuture.runAsync(
-                () -> raw.put(ByteBuffer.wrap(raw(key)), value), answering);
+                () -> raw.put(ByteBuffer.wrap(raw(key)), value), executor);
     }
 
     @Override
     public CompletableFuture<Boolean> get(Bytes key) {
         return CompletableFuture.supplyAsync(
-                () -> raw.containsKey(ByteBuffer.wrap(raw(key))), answering);
+                () -> raw.containsKey(ByteBuffer.wrap(raw(key))), executor);
     }
 
     @Override
     public CompletableFuture<Long> version(Bytes key) {
         return CompletableFuture.supplyAsync(
-                () -> versions.getOrDefault(ByteBuffer.wrap(versioned(key)), 0L), answering);
+                () -> versions.getOrDefault(ByteBuffer.wrap(versioned(key)), 0L), executor);
     }
 
     @Override
     public CompletableFuture<OptionalLong> swap(Bytes key, long expectedVersion, Bytes value) {
         return CompletableFuture.supplyAsync(
-                () -> swap(ByteBuffer.wrap(versioned(key)), expectedVersion), answering);
+                () -> swap(ByteBuffer.wrap(versioned(key)), expectedVersion), executor);
     }
 
     private OptionalLong swap(ByteBuffer name, long expectedVersion) {
@@ -53,6 +56,6 @@ final class MapTarget extends ComparedTarget {
 
     @Override
     public void close() {
-        answering.shutdownNow();
+        executor.shutdownNow();
     }
 }

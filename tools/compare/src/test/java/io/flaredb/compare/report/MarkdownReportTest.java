@@ -26,7 +26,7 @@ class MarkdownReportTest {
                 new ScenarioResult(PUTS.toString(), perSecond, 100, 1_000, 48, 0.031, 0, 0, null));
     }
 
-    /** The machine is slow in the second round: that must not show in the ratio. */
+    /** A slowdown of the whole machine in round 2 must not affect the ratio. */
     @Test
     void comparesWithinEachRound() {
         measured("flaredb", 1, 30_000);
@@ -40,7 +40,7 @@ class MarkdownReportTest {
     }
 
     @Test
-    void comparesOnlyRoundsThatBothHave() {
+    void comparesOnlyCommonRounds() {
         measured("flaredb", 1, 30_000);
         measured("etcd", 1, 10_000);
         measured("flaredb", 2, 90_000);
@@ -50,7 +50,7 @@ class MarkdownReportTest {
     }
 
     @Test
-    void showsMediansSpreadsAndRatios() {
+    void showsMediansRangesAndRatios() {
         measured("flaredb", 1, 30_000);
         measured("flaredb", 2, 20_000);
         measured("etcd", 1, 10_000);
@@ -63,14 +63,14 @@ class MarkdownReportTest {
     }
 
     @Test
-    void showsHowLongASystemWarmedUpAndWhatWasStillCompiled() {
+    void showsWarmUpTimeAndJitShare() {
         measured("flaredb", 1, 30_000);
 
         assertThat(report.markdown()).containsPattern("flaredb .*\\| +48 \\| +3% \\|");
     }
 
     @Test
-    void tellsFailuresAndConflicts() {
+    void reportsFailuresAndConflicts() {
         samples.add(
                 "etcd",
                 1,
@@ -85,7 +85,7 @@ class MarkdownReportTest {
     }
 
     @Test
-    void tellsOfATurnThatFailedAndHowManyRoundsAFigureHas() {
+    void reportsFailedTrialsAndRoundCounts() {
         measured("flaredb", 1, 30_000);
         measured("flaredb", 2, 20_000);
         measured("etcd", 1, 10_000);
@@ -114,7 +114,7 @@ class MarkdownReportTest {
     }
 
     @Test
-    void takesTheMeanOfTheTwoInTheMiddle() {
+    void computesMedianOfEvenAndOddCounts() {
         assertThat(SummaryStats.of(List.of(4.0, 1.0, 3.0, 2.0)))
                 .isEqualTo(new SummaryStats(2.5, 1, 4));
         assertThat(SummaryStats.of(List.of(5.0, 1.0, 3.0))).isEqualTo(new SummaryStats(3, 1, 5));

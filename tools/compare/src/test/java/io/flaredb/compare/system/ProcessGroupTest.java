@@ -13,7 +13,7 @@ class ProcessGroupTest {
     @TempDir Path logs;
 
     @Test
-    void keepsNothingOfAnEarlierRunWithTheSameFolder() throws Exception {
+    void overwritesLogOfEarlierRun() throws Exception {
         run("earlier");
         Child child = run("later");
 
