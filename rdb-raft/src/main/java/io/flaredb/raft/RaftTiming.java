@@ -12,7 +12,7 @@ import java.time.Duration;
  *     to 60 s
  */
 public record RaftTiming(Duration electionTimeout, Duration electionSpread) {
-    public static final Duration LONGEST = Duration.ofSeconds(60);
+    public static final Duration MAX_TIMEOUT = Duration.ofSeconds(60);
 
     public RaftTiming {
         requireInRange("raft.election-timeout", electionTimeout, Duration.ofMillis(100));
@@ -27,9 +27,9 @@ public record RaftTiming(Duration electionTimeout, Duration electionSpread) {
     }
 
     private static void requireInRange(String key, Duration value, Duration min) {
-        if (value.compareTo(min) < 0 || value.compareTo(LONGEST) > 0) {
+        if (value.compareTo(min) < 0 || value.compareTo(MAX_TIMEOUT) > 0) {
             throw new IllegalArgumentException(
-                    key + " is " + value + "; it must be between " + min + " and " + LONGEST);
+                    key + " is " + value + "; it must be between " + min + " and " + MAX_TIMEOUT);
         }
     }
 }

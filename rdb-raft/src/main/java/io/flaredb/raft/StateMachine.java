@@ -29,7 +29,7 @@ public interface StateMachine<R> {
      * Returns metadata to send with a snapshot, such as the region descriptor. Called on the
      * snapshot sender's thread, concurrently with {@link #apply}.
      */
-    default byte[] describe() {
+    default byte[] snapshotMetadata() {
         return new byte[0];
     }
 
@@ -38,7 +38,7 @@ public interface StateMachine<R> {
      * snapshot install, the replica requests a new snapshot from these peers and from those in its
      * last snapshot.
      */
-    default List<RaftPeer> lastMembers() {
+    default List<RaftPeer> lastKnownPeers() {
         return List.of();
     }
 
@@ -46,7 +46,7 @@ public interface StateMachine<R> {
      * Called after a snapshot from another replica has replaced the data. Any writes must be
      * durable when this method returns. After a crash it may be called again for the same snapshot.
      *
-     * @param metadata the result of {@link #describe()} on the sender
+     * @param metadata the result of {@link #snapshotMetadata()} on the sender
      */
-    default void installed(byte[] metadata) {}
+    default void onSnapshotInstalled(byte[] metadata) {}
 }

@@ -31,7 +31,7 @@ record JRaftStatusMapper(RaftGroup<?> group) {
      * Maps the failure of a configuration change. As for a {@link Proposal}, only the message text
      * distinguishes a change that never started from one that the next leader may commit.
      */
-    RaftFailure ofChange(Status status) {
+    RaftFailure ofConfigurationChange(Status status) {
         return status.getRaftError() == RaftError.EPERM
                         && !RaftGroup.NOT_LEADER.equals(status.getErrorMsg())
                 ? new RaftOutcomeUnknownException(

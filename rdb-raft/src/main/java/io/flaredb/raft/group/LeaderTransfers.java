@@ -56,7 +56,7 @@ final class LeaderTransfers {
      * one. Otherwise this method picks a random live follower, because in an idle group a dead
      * follower is as up to date as the others.
      */
-    PeerId successor(Node node) {
+    PeerId chooseTarget(Node node) {
         try {
             List<PeerId> alive = new ArrayList<>(node.listAlivePeers());
             alive.remove(PeerIdCodec.of(self));
@@ -72,13 +72,13 @@ final class LeaderTransfers {
      * Returns whether a transfer was requested in the term. If so, the target can be elected at any
      * time, even if the transfer has timed out and this replica is still the leader.
      */
-    boolean wereAskedForIn(long term) {
+    boolean wasRequestedIn(long term) {
         return lastTerm == term;
     }
 
     /** Completes the pending transfers once a leader is known or the replica has failed. */
     @SuppressWarnings("ModifyCollectionInEnhancedForLoop") // the list is copy-on-write
-    void see(GroupState next) {
+    void onStateChanged(GroupState next) {
         RaftPeer leader = next.leader();
         if (leader == null && next.role() != GroupState.Role.FAILED) {
             return;

@@ -171,7 +171,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     /**
      * Registers a listener and immediately calls it with the current state, on the caller's thread.
      */
-    public void listen(GroupListener listener) {
+    public void addListener(GroupListener listener) {
         listeners.add(listener);
         listener.stateChanged(state);
     }
@@ -223,7 +223,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      * must step down before another leader can be elected. The term is also compared, because the
      * replica may be re-elected before its state machine has processed the step-down.
      */
-    public boolean isCurrent() {
+    public boolean canReadLocally() {
         Node running = node;
         GroupState currentState = state;
         return onlyVoter
@@ -264,7 +264,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
                 switch (consistency) {
                     case READ_INDEX -> ReadOnlyOption.ReadOnlySafe;
                     case LEASE ->
-                            transfers.wereAskedForIn(state.term()) || !holdsLease(running)
+                            transfers.wasRequestedIn(state.term()) || !holdsLease(running)
                                     ? ReadOnlyOption.ReadOnlySafe
                                     : ReadOnlyOption.ReadOnlyLeaseBased;
                 };
@@ -338,7 +338,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      * Transfers leadership to a live follower. Otherwise behaves like {@link
      * #transferLeadership(RaftPeer)}.
      */
-    public CompletableFuture<Void> handOverLeadership() {
+    public CompletableFuture<Void> transferLeadership() {
         return transfer(null);
     }
 
@@ -350,7 +350,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         if (self.equals(to) && state.role() == GroupState.Role.LEADER) {
             return CompletableFuture.completedFuture(null);
         }
-        PeerId target = to == null ? transfers.successor(running) : PeerIdCodec.of(to);
+        PeerId target = to == null ? transfers.chooseTarget(running) : PeerIdCodec.of(to);
         return transfers.begin(
                 to,
                 state.term(),
@@ -393,7 +393,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
                 interrupted = true;
             }
         }
-        become(new GroupState(GroupState.Role.FAILED, null, state.term()));
+        updateState(new GroupState(GroupState.Role.FAILED, null, state.term()));
         terminated.complete(null);
         onClose.run();
         if (interrupted) {
@@ -402,12 +402,12 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     }
 
     /** Attaches the JRaft node. The group rejects all operations until this call. */
-    void started(Node running) {
+    void attachNode(Node running) {
         node = running;
     }
 
-    /** Reverts {@link #started} after JRaft failed to initialize the node. */
-    void notStarted() {
+    /** Reverts {@link #attachNode} after JRaft failed to initialize the node. */
+    void detachNode() {
         node = null;
     }
 
@@ -429,17 +429,17 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         return onlyVoter;
     }
 
-    void become(GroupState next) {
+    void updateState(GroupState next) {
         if (state.role() == GroupState.Role.FAILED) {
             return;
         }
         state = next;
-        transfers.see(next);
+        transfers.onStateChanged(next);
         listeners.forEach(listener -> listener.stateChanged(next));
     }
 
     /** Called when this replica has become the leader and its configuration is committed. */
-    void leads(long term) {
+    void onLeaderStart(long term) {
         Node running = node;
         try {
             onlyVoter =
@@ -448,7 +448,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
             onlyVoter = false;
         }
         leaderSinceNanos = System.nanoTime();
-        become(new GroupState(GroupState.Role.LEADER, self, term));
+        updateState(new GroupState(GroupState.Role.LEADER, self, term));
     }
 
     /**
@@ -463,13 +463,13 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     }
 
     void fail(Throwable cause) {
-        become(new GroupState(GroupState.Role.FAILED, null, state.term()));
+        updateState(new GroupState(GroupState.Role.FAILED, null, state.term()));
         onFatal.accept(cause);
     }
 
     private CompletableFuture<Void> changeConfiguration(UnaryOperator<Configuration> to) {
         return withNode(
-                statusMapper::ofChange,
+                statusMapper::ofConfigurationChange,
                 (running, done) -> {
                     if (!running.isLeader()) {
                         done.run(new Status(RaftError.EPERM, NOT_LEADER));

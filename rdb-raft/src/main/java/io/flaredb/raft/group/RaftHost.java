@@ -105,7 +105,7 @@ public final class RaftHost implements AutoCloseable {
             RaftOptions options,
             StoreAddresses addresses,
             Consumer<Throwable> onFatal) {
-        JRaftExecutors.join(onFatal);
+        JRaftExecutors.addFatalErrorHandler(onFatal);
         return new RaftHost(engine, options, addresses, onFatal);
     }
 
@@ -133,8 +133,8 @@ public final class RaftHost implements AutoCloseable {
      */
     public <R> RaftGroup<R> start(
             RegionId region, long peerId, RaftConfiguration initial, StateMachine<R> machine) {
-        String groupId = PeerIdCodec.group(options.clusterId(), region);
-        JRaftExecutors.serve(groupId);
+        String groupId = PeerIdCodec.groupId(options.clusterId(), region);
+        JRaftExecutors.registerGroup(groupId);
         RaftPeer self = new RaftPeer(options.storeId(), peerId);
         SnapshotFetcher fetcher =
                 new SnapshotFetcher(region, self, options, engine.replicas(), connections);
@@ -159,8 +159,8 @@ public final class RaftHost implements AutoCloseable {
         SnapshotManager snapshots =
                 new SnapshotManager(
                         region, engine.replicas(), options, fetcher, compactionScheduler, onFatal);
-        snapshots.whenDue(
-                () -> group.snapshot().whenComplete((done, failure) -> snapshots.saved()));
+        snapshots.setSnapshotTask(() ->
+                group.snapshot().whenComplete((done, failure) -> snapshots.onSnapshotFinished()));
         compactionScheduler.add(region, group::isOnlyVoter, snapshots);
         if (engine.replicas().isInstalling(region)) {
             group.startAfter(
@@ -193,7 +193,7 @@ public final class RaftHost implements AutoCloseable {
         }
         NodeManager.getInstance().addAddress(self.getEndpoint());
         Node node = RaftServiceFactory.createRaftNode(groupId, self);
-        group.started(node); // callbacks may run before init() returns
+        group.attachNode(node); // callbacks may run before init() returns
         boolean ready = false;
         try {
             ready = node.init(createNodeOptions(group, snapshots, initial));
@@ -201,7 +201,7 @@ public final class RaftHost implements AutoCloseable {
             if (!ready) {
                 // Detach the node so that close() does not join it: JRaft would wait forever for
                 // components that it never started.
-                group.notStarted();
+                group.detachNode();
                 groups.remove(group.region(), group);
                 node.shutdown();
             }
@@ -217,7 +217,10 @@ public final class RaftHost implements AutoCloseable {
         RaftLog log = engine.replicas().log(group.region());
         TransportOptions nodeOptions =
                 new TransportOptions(
-                        connections, voteGuard, snapshots.installing(), () -> catchUpMargin(log));
+                        connections,
+                        voteGuard,
+                        snapshots.compactionHolds(),
+                        () -> catchUpMargin(log));
         nodeOptions.setFsm(new StateMachineAdapter<>(group, engine, group.machine(), snapshots));
         nodeOptions.setServiceFactory(new JRaftStorageFactory(log, snapshots, onFatal));
         nodeOptions.setInitialConf(PeerIdCodec.of(initial));
@@ -234,7 +237,7 @@ public final class RaftHost implements AutoCloseable {
         nodeOptions.setSharedTimerPool(true);
         nodeOptions.setTimerPoolSize(2);
         nodeOptions.setRpcProcessorThreadPoolSize(3);
-        nodeOptions.setAppendEntriesExecutors(JRaftExecutors.replies());
+        nodeOptions.setAppendEntriesExecutors(JRaftExecutors.responseExecutors());
         nodeOptions.setDisableCli(true);
         io.flaredb.shaded.jraft.option.RaftOptions raft =
                 new io.flaredb.shaded.jraft.option.RaftOptions();
@@ -280,6 +283,6 @@ public final class RaftHost implements AutoCloseable {
         snapshotSender.close();
         service.close();
         connections.close();
-        JRaftExecutors.leave(onFatal);
+        JRaftExecutors.removeFatalErrorHandler(onFatal);
     }
 }

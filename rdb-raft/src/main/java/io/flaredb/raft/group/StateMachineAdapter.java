@@ -192,18 +192,18 @@ final class StateMachineAdapter<R> implements StateMachine {
 
     @Override
     public void onLeaderStart(long term) {
-        group.leads(term);
+        group.onLeaderStart(term);
     }
 
     @Override
     public void onLeaderStop(Status status) {
-        group.become(new GroupState(GroupState.Role.FOLLOWER, null, group.state().term()));
+        group.updateState(new GroupState(GroupState.Role.FOLLOWER, null, group.state().term()));
     }
 
     @Override
     public void onStartFollowing(LeaderChangeContext change) {
         PeerId leader = change.getLeaderId();
-        group.become(
+        group.updateState(
                 new GroupState(
                         GroupState.Role.FOLLOWER,
                         PeerIdCodec.peerOrNull(leader),
@@ -212,7 +212,7 @@ final class StateMachineAdapter<R> implements StateMachine {
 
     @Override
     public void onStopFollowing(LeaderChangeContext change) {
-        group.become(new GroupState(GroupState.Role.FOLLOWER, null, group.state().term()));
+        group.updateState(new GroupState(GroupState.Role.FOLLOWER, null, group.state().term()));
     }
 
     @Override

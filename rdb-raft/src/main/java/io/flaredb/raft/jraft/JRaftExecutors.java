@@ -93,12 +93,12 @@ public final class JRaftExecutors {
     private JRaftExecutors() {}
 
     /** Assigns the shared pool to a group. Must be called before the group starts. */
-    public static void serve(String group) {
-        serve(group, SHARED);
+    public static void registerGroup(String group) {
+        registerGroup(group, SHARED);
     }
 
     /** Assigns a pool to a group. Only the first assignment has an effect. */
-    static void serve(String group, ThreadPoolExecutor pool) {
+    static void registerGroup(String group, ThreadPoolExecutor pool) {
         if (REGISTERED_GROUPS.add(group)) {
             ThreadPoolsFactory.registerThreadPool(group, pool);
         }
@@ -118,16 +118,16 @@ public final class JRaftExecutors {
     }
 
     /** Returns the executors for AppendEntries responses, which preserve the order per follower. */
-    public static FixedThreadsExecutorGroup replies() {
+    public static FixedThreadsExecutorGroup responseExecutors() {
         return RESPONSE_EXECUTORS;
     }
 
     /** Registers a store's handler, which is called when a task is rejected. */
-    public static void join(Consumer<Throwable> onFatal) {
+    public static void addFatalErrorHandler(Consumer<Throwable> onFatal) {
         FATAL_ERROR_HANDLERS.add(onFatal);
     }
 
-    public static void leave(Consumer<Throwable> onFatal) {
+    public static void removeFatalErrorHandler(Consumer<Throwable> onFatal) {
         FATAL_ERROR_HANDLERS.remove(onFatal);
     }
 
@@ -191,7 +191,7 @@ public final class JRaftExecutors {
             }
             if (submitter == LogManagerImpl.class) {
                 FutureTask<?> sendTask = new FutureTask<>(task, null);
-                if (RaftScheduler.runAfterwards(sendTask)) {
+                if (RaftScheduler.runAfterCurrentQueue(sendTask)) {
                     return sendTask;
                 }
             }

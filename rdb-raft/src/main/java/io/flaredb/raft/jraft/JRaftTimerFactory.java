@@ -27,7 +27,7 @@ public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
     private static final int TICKS_PER_WHEEL = 512;
 
     /** JRaft never intends to wait longer than an election timeout. */
-    static final Duration LONGEST_DELAY = RaftTiming.LONGEST;
+    static final Duration MAX_DELAY = RaftTiming.MAX_TIMEOUT;
 
     @Override
     public Timer createTimer(String name) {
@@ -46,7 +46,7 @@ public final class JRaftTimerFactory extends DefaultRaftTimerFactory {
     private record BoundedDelayScheduler(Scheduler delegate) implements Scheduler {
         @Override
         public ScheduledFuture<?> schedule(Runnable task, long delay, TimeUnit unit) {
-            long nanos = Math.min(unit.toNanos(delay), LONGEST_DELAY.toNanos());
+            long nanos = Math.min(unit.toNanos(delay), MAX_DELAY.toNanos());
             return delegate.schedule(task, nanos, TimeUnit.NANOSECONDS);
         }
 

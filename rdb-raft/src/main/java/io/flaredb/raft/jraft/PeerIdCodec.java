@@ -24,7 +24,7 @@ public final class PeerIdCodec {
      * Returns the JRaft group ID. It includes the cluster ID because JRaft's node registry is
      * process-wide.
      */
-    public static String group(long clusterId, RegionId region) {
+    public static String groupId(long clusterId, RegionId region) {
         return "c" + Long.toHexString(clusterId) + "-r" + Long.toUnsignedString(region.value());
     }
 

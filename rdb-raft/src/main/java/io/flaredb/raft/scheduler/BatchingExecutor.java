@@ -31,7 +31,7 @@ public final class BatchingExecutor implements Executor {
      *     moves to other threads
      */
     public BatchingExecutor(int maxConcurrency) {
-        batches = LimitedExecutor.ofGroups(maxConcurrency);
+        batches = LimitedExecutor.batching(maxConcurrency);
     }
 
     /**
@@ -50,7 +50,7 @@ public final class BatchingExecutor implements Executor {
      *
      * @param task a task that only enqueues work
      */
-    public void handOver(Runnable task) {
+    public void dispatch(Runnable task) {
         List<Runnable> queues = new ArrayList<>();
         try {
             RaftScheduler.collect(task, queues);

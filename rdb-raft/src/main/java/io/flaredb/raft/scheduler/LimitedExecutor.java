@@ -34,7 +34,7 @@ public final class LimitedExecutor implements Executor {
     /**
      * Creates an executor that runs its tasks in scheduling batches, for {@link BatchingExecutor}.
      */
-    static LimitedExecutor ofGroups(int maxConcurrency) {
+    static LimitedExecutor batching(int maxConcurrency) {
         return new LimitedExecutor(maxConcurrency, true);
     }
 
@@ -42,7 +42,7 @@ public final class LimitedExecutor implements Executor {
     public void execute(Runnable task) {
         synchronized (this) {
             pending.add(task);
-            if (running == maxConcurrency || RaftScheduler.isToRun(endBatch)) {
+            if (running == maxConcurrency || RaftScheduler.isInBatch(endBatch)) {
                 return; // a running batch checks the queue again when it ends
             }
             running++;
@@ -63,7 +63,7 @@ public final class LimitedExecutor implements Executor {
 
     private void startBatch() {
         if (batching) {
-            RaftScheduler.runTogether(this::runPending, endBatch);
+            RaftScheduler.runBatch(this::runPending, endBatch);
         } else {
             RaftScheduler.run(() -> {
                 runPending();

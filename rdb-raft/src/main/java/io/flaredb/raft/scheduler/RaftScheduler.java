@@ -92,7 +92,7 @@ public final class RaftScheduler {
         if (Thread.currentThread() instanceof Worker worker && worker.acceptsLocalTask()) {
             worker.next.add(queue);
         } else {
-            runElsewhere(queue);
+            runOnAnyWorker(queue);
         }
     }
 
@@ -115,7 +115,7 @@ public final class RaftScheduler {
      *
      * @param onBatchEnd runs when the batch ends, or when the watchdog redistributes its tasks
      */
-    static void runTogether(Runnable task, Runnable onBatchEnd) {
+    static void runBatch(Runnable task, Runnable onBatchEnd) {
         schedule(() -> {
             ((Worker) Thread.currentThread()).batchCallbacks.add(onBatchEnd);
             task.run();
@@ -123,7 +123,7 @@ public final class RaftScheduler {
     }
 
     /** Returns whether the calling thread is running a batch that ends with this callback. */
-    static boolean isToRun(Runnable onBatchEnd) {
+    static boolean isInBatch(Runnable onBatchEnd) {
         return Thread.currentThread() instanceof Worker worker
                 && worker.batchCallbacks.contains(onBatchEnd);
     }
@@ -145,7 +145,7 @@ public final class RaftScheduler {
      *
      * @return false if the caller is not a worker, in which case the task is not run
      */
-    public static boolean runAfterwards(Runnable task) {
+    public static boolean runAfterCurrentQueue(Runnable task) {
         return Thread.currentThread() instanceof Worker worker && worker.followUps.add(task);
     }
 
@@ -157,14 +157,14 @@ public final class RaftScheduler {
      * @return false if the caller is not running a scheduling batch, in which case the task is not
      *     run
      */
-    public static boolean putOff(Runnable task) {
+    public static boolean defer(Runnable task) {
         return Thread.currentThread() instanceof Worker worker
                 && !worker.batchCallbacks.isEmpty()
                 && worker.deferred.add(task);
     }
 
     /** Adds a task to the shared queue and wakes a worker for it. */
-    public static void runElsewhere(Runnable task) {
+    public static void runOnAnyWorker(Runnable task) {
         READY.add(task);
         wake();
     }
@@ -245,7 +245,7 @@ public final class RaftScheduler {
                 }
                 while (queue != null) {
                     run(queue);
-                    if (queue instanceof GroupQueue groupQueue && groupQueue.isOfLog()) {
+                    if (queue instanceof GroupQueue groupQueue && groupQueue.isLogQueue()) {
                         runDeferred(); // send append responses before applying the entries
                     }
                     queue = nextTask();
@@ -269,7 +269,7 @@ public final class RaftScheduler {
             }
             for (Runnable queue : next) {
                 if (queue instanceof GroupQueue groupQueue
-                        && groupQueue.writesOnce()
+                        && groupQueue.hasSingleLogWrite()
                         && next.remove(queue)) {
                     nestedLogs++;
                     try {
@@ -301,7 +301,7 @@ public final class RaftScheduler {
         private void releaseLocalTasks() {
             for (Queue<Runnable> tasks : List.of(deferred, followUps, next, batchCallbacks)) {
                 for (Runnable task = tasks.poll(); task != null; task = tasks.poll()) {
-                    runElsewhere(task);
+                    runOnAnyWorker(task);
                 }
             }
         }

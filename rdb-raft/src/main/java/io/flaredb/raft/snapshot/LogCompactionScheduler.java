@@ -35,12 +35,12 @@ public final class LogCompactionScheduler {
     void applied(long bytes) {
         long sum = appliedBytes.addAndGet(bytes);
         // the total did not cross a multiple of the threshold
-        if (sum % SnapshotManager.AFTER_BYTES >= bytes) {
+        if (sum % SnapshotManager.COMPACTION_THRESHOLD_BYTES >= bytes) {
             return;
         }
         for (Region region : regions.values()) {
             if (region.onlyVoter.getAsBoolean()) {
-                region.snapshots.cutEarly();
+                region.snapshots.compactEarly();
             }
         }
     }

@@ -26,13 +26,13 @@ final class MetadataSnapshot {
     private MetadataSnapshot() {}
 
     /** A snapshot's metadata and the peer that can send its data. */
-    record At(RaftPeer peer, SnapshotMeta meta) {
-        static At fromUri(String uri) {
+    record Location(RaftPeer peer, SnapshotMeta meta) {
+        static Location fromUri(String uri) {
             String[] parts = uri.split(":", 3);
             if (parts.length != 3 || !uri.startsWith(SCHEME)) {
                 throw new IllegalArgumentException("invalid snapshot URI: " + uri);
             }
-            return new At(
+            return new Location(
                     PeerIdCodec.peer(new PeerId(parts[1], 0)),
                     parse(Base64.getUrlDecoder().decode(parts[2])));
         }
@@ -52,10 +52,10 @@ final class MetadataSnapshot {
 
     /** Reads the metadata of an existing snapshot. */
     static class Reader extends SnapshotReader {
-        private final At at;
+        private final Location location;
 
-        Reader(At at) {
-            this.at = at;
+        Reader(Location location) {
+            this.location = location;
         }
 
         @Override
@@ -70,12 +70,12 @@ final class MetadataSnapshot {
 
         @Override
         public SnapshotMeta load() {
-            return at.meta();
+            return location.meta();
         }
 
         @Override
         public String generateURIForCopy() {
-            return at.uri();
+            return location.uri();
         }
 
         @Override

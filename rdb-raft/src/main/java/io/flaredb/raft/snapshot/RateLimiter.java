@@ -11,7 +11,7 @@ final class RateLimiter {
     }
 
     /** Reserves {@code bytes} and returns the number of nanoseconds to wait before sending them. */
-    synchronized long book(long bytes, long nowNanos) {
+    synchronized long reserve(long bytes, long nowNanos) {
         if (nextFreeNanos - nowNanos < 0) {
             nextFreeNanos = nowNanos; // unused capacity expires, which prevents bursts
         }

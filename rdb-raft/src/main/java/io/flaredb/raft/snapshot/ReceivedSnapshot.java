@@ -15,22 +15,25 @@ import org.slf4j.LoggerFactory;
 final class ReceivedSnapshot extends MetadataSnapshot.Reader {
     private static final Logger LOG = LoggerFactory.getLogger(ReceivedSnapshot.class);
 
-    private final MetadataSnapshot.At at;
+    private final MetadataSnapshot.Location location;
     private final SnapshotFiles snapshotFiles;
     private final byte[] metadata;
     private final Path directory;
 
     ReceivedSnapshot(
-            MetadataSnapshot.At at, SnapshotFiles snapshotFiles, byte[] metadata, Path directory) {
-        super(at);
-        this.at = at;
+            MetadataSnapshot.Location location,
+            SnapshotFiles snapshotFiles,
+            byte[] metadata,
+            Path directory) {
+        super(location);
+        this.location = location;
         this.snapshotFiles = snapshotFiles;
         this.metadata = metadata;
         this.directory = directory;
     }
 
-    MetadataSnapshot.At at() {
-        return at;
+    MetadataSnapshot.Location location() {
+        return location;
     }
 
     /**
@@ -42,13 +45,13 @@ final class ReceivedSnapshot extends MetadataSnapshot.Reader {
                 region,
                 machine.range(),
                 snapshotFiles,
-                at.meta().getLastIncludedIndex(),
-                at.meta().toByteArray(),
-                () -> machine.installed(metadata));
+                location.meta().getLastIncludedIndex(),
+                location.meta().toByteArray(),
+                () -> machine.onSnapshotInstalled(metadata));
         LOG.info(
                 "region {}: snapshot installed from store {} at index {}",
                 region,
-                Long.toUnsignedString(at.peer().storeId()),
+                Long.toUnsignedString(location.peer().storeId()),
                 Long.toUnsignedString(snapshotFiles.appliedIndex()));
         delete(directory);
     }

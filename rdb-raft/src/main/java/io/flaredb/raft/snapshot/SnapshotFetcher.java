@@ -56,13 +56,13 @@ public final class SnapshotFetcher implements AutoCloseable {
     }
 
     /** Starts fetching a snapshot, or resumes a recently cancelled transfer. Never blocks. */
-    synchronized SnapshotReceiver start(MetadataSnapshot.At requested) {
+    synchronized SnapshotReceiver start(MetadataSnapshot.Location requested) {
         SnapshotReceiver previous = lastReceiver;
         if (previous != null) {
             if (previous.resume(requested)) {
                 return previous;
             }
-            previous.giveUp();
+            previous.abort();
             if (!previous.hasEnded()) { // the previous transfer still uses the staging directory
                 SnapshotReceiver rejected = newReceiver(requested.peer(), requested.meta());
                 rejected.onError(
@@ -93,7 +93,7 @@ public final class SnapshotFetcher implements AutoCloseable {
         if (running == null) {
             return;
         }
-        running.giveUp();
+        running.abort();
         try {
             running.awaitEnd();
         } catch (InterruptedException e) { // at most unused staging files remain

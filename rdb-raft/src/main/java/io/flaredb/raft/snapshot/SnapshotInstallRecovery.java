@@ -76,7 +76,7 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
         closing.countDown();
         SnapshotReceiver receiver = currentReceiver;
         if (receiver != null) {
-            receiver.giveUp();
+            receiver.abort();
         }
         boolean interrupted = false;
         while (thread != Thread.currentThread() && thread.isAlive()) {
@@ -124,7 +124,7 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
             SnapshotReceiver receiver = fetcher.startAny(member, minIndex());
             currentReceiver = receiver;
             if (closing.getCount() == 0) {
-                receiver.giveUp(); // close() may have missed this receiver
+                receiver.abort(); // close() may have missed this receiver
             }
             receiver.join();
             ReceivedSnapshot fetched = receiver.getReader();
@@ -153,7 +153,7 @@ public final class SnapshotInstallRecovery implements AutoCloseable {
     }
 
     private Set<RaftPeer> members() {
-        Set<RaftPeer> peers = new LinkedHashSet<>(machine.lastMembers());
+        Set<RaftPeer> peers = new LinkedHashSet<>(machine.lastKnownPeers());
         byte[] encodedMeta = replicas.log(region).snapshot();
         if (encodedMeta != null) {
             SnapshotMeta meta = MetadataSnapshot.parse(encodedMeta);

@@ -34,7 +34,7 @@ public final class SnapshotManager implements SnapshotStorage {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotManager.class);
 
     /** The number of applied bytes that triggers log compaction regardless of the entry count. */
-    static final long AFTER_BYTES = 64L << 20;
+    static final long COMPACTION_THRESHOLD_BYTES = 64L << 20;
 
     /** The minimum number of applied bytes that justifies the two fsyncs of an early compaction. */
     private static final long MIN_EARLY_COMPACTION_BYTES = 1 << 20;
@@ -56,7 +56,7 @@ public final class SnapshotManager implements SnapshotStorage {
     private final SnapshotFetcher fetcher;
     private final LogCompactionScheduler compactionScheduler;
     private final Consumer<Throwable> onFatal;
-    private final AtomicInteger installing = new AtomicInteger();
+    private final AtomicInteger compactionHolds = new AtomicInteger();
     private Runnable snapshotTask = () -> {};
 
     // Guarded by this.
@@ -88,9 +88,10 @@ public final class SnapshotManager implements SnapshotStorage {
     /**
      * Sets the task that takes a snapshot when one is due.
      *
-     * @param save requests a snapshot from JRaft and calls {@link #saved} when it has finished
+     * @param save requests a snapshot from JRaft and calls {@link #onSnapshotFinished} when it has
+     *     finished
      */
-    public void whenDue(Runnable save) {
+    public void setSnapshotTask(Runnable save) {
         snapshotTask = save;
     }
 
@@ -98,8 +99,8 @@ public final class SnapshotManager implements SnapshotStorage {
      * Returns the number of holds that delay log compaction. The transport takes a hold for a
      * follower that is installing a snapshot or is too busy to accept entries.
      */
-    public AtomicInteger installing() {
-        return installing;
+    public AtomicInteger compactionHolds() {
+        return compactionHolds;
     }
 
     /** Records applied entries and requests a snapshot when a threshold is reached. */
@@ -115,7 +116,7 @@ public final class SnapshotManager implements SnapshotStorage {
     }
 
     /** Requests a snapshot before it is due, unless very little was applied since the last one. */
-    synchronized void cutEarly() {
+    synchronized void compactEarly() {
         if (bytesSinceSnapshot >= MIN_EARLY_COMPACTION_BYTES) {
             requestSnapshot();
         }
@@ -128,7 +129,7 @@ public final class SnapshotManager implements SnapshotStorage {
      */
     private void requestSnapshot() {
         if (!snapshotRequested
-                && (installing.get() == 0
+                && (compactionHolds.get() == 0
                         || exceedsThreshold(MAX_HELD_LOG_FACTOR)
                         || !replicas.hasAmpleSpace())) {
             snapshotRequested = true;
@@ -141,10 +142,10 @@ public final class SnapshotManager implements SnapshotStorage {
 
     private boolean exceedsThreshold(int factor) {
         return entriesSinceSnapshot / factor >= options.snapshotAfterEntries()
-                || bytesSinceSnapshot / factor >= AFTER_BYTES;
+                || bytesSinceSnapshot / factor >= COMPACTION_THRESHOLD_BYTES;
     }
 
-    public synchronized void saved() {
+    public synchronized void onSnapshotFinished() {
         snapshotRequested = false;
     }
 
@@ -206,7 +207,7 @@ public final class SnapshotManager implements SnapshotStorage {
             return encodedMeta == null
                     ? null
                     : new MetadataSnapshot.Reader(
-                            new MetadataSnapshot.At(
+                            new MetadataSnapshot.Location(
                                     fetcher.self(), MetadataSnapshot.parse(encodedMeta)));
             // JRaft would ignore the exception and abandon the follower that needs the snapshot.
         } catch (RuntimeException e) {
@@ -222,7 +223,7 @@ public final class SnapshotManager implements SnapshotStorage {
 
     @Override
     public SnapshotCopier startToCopyFrom(String uri, SnapshotCopierOptions copierOptions) {
-        return fetcher.start(MetadataSnapshot.At.fromUri(uri));
+        return fetcher.start(MetadataSnapshot.Location.fromUri(uri));
     }
 
     @Override

@@ -174,12 +174,12 @@ final class SnapshotReceiver extends SnapshotCopier
 
     private synchronized void abortUnlessResumed(int generation) {
         if (!requested && cancelCount == generation) {
-            giveUp();
+            abort();
         }
     }
 
     /** Aborts the transfer permanently. */
-    synchronized void giveUp() {
+    synchronized void abort() {
         Path stagingDirectory = directory;
         if (ended && !requested && !aborted && stagingDirectory != null) {
             ReceivedSnapshot.delete(stagingDirectory);
@@ -194,7 +194,7 @@ final class SnapshotReceiver extends SnapshotCopier
      *
      * @return false if a new transfer is required
      */
-    synchronized boolean resume(MetadataSnapshot.At announced) {
+    synchronized boolean resume(MetadataSnapshot.Location announced) {
         boolean covers =
                 appliedIndex == 0
                         ? announced.meta().equals(expectedMeta)
@@ -243,7 +243,7 @@ final class SnapshotReceiver extends SnapshotCopier
         }
         byte[] encodedMeta = receivedHeader.getSnapshot().toByteArray();
         return new ReceivedSnapshot(
-                new MetadataSnapshot.At(
+                new MetadataSnapshot.Location(
                         from, meta == null ? MetadataSnapshot.parse(encodedMeta) : meta),
                 new SnapshotFiles(
                         receivedHeader.getAppliedIndex(),

@@ -62,7 +62,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
 
     private final RaftOptions options;
     private final ReplicaStorage replicas;
-    private final Groups groups;
+    private final ReplicaLookup groups;
     private final Consumer<Throwable> onFatal;
     private final Duration stallTimeout;
     private final RateLimiter rateLimiter;
@@ -72,7 +72,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
     private volatile boolean closing;
 
     /** Looks up the replicas running on this store. */
-    public interface Groups {
+    public interface ReplicaLookup {
         /** Returns the region's replica, or null if there is none or it has a different peer ID. */
         @Nullable ExportableReplica find(RegionId region, RaftPeer self);
     }
@@ -85,7 +85,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
     public SnapshotSender(
             RaftOptions options,
             ReplicaStorage replicas,
-            Groups groups,
+            ReplicaLookup groups,
             Consumer<Throwable> onFatal) {
         this(options, replicas, groups, onFatal, STALL_TIMEOUT);
     }
@@ -93,7 +93,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
     SnapshotSender(
             RaftOptions options,
             ReplicaStorage replicas,
-            Groups groups,
+            ReplicaLookup groups,
             Consumer<Throwable> onFatal,
             Duration stallTimeout) {
         this.options = options;
@@ -205,7 +205,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                                             .setSnapshot(ByteString.copyFrom(encodedMeta))
                                             .setDescription(
                                                     ByteString.copyFrom(
-                                                            group.machine().describe())))
+                                                            group.machine().snapshotMetadata())))
                             .build());
             transfer.sendFiles(TableKind.TABLE_KIND_RAW, snapshotFiles.raw());
             FailPoint.HALF_SENT.reached();
@@ -295,7 +295,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
 
         private void sendChunk(TableKind kind, int file, ByteBuffer data)
                 throws IOException, InterruptedException {
-            long waitNanos = rateLimiter.book(data.remaining(), System.nanoTime());
+            long waitNanos = rateLimiter.reserve(data.remaining(), System.nanoTime());
             long sendAtNanos = System.nanoTime() + waitNanos;
             for (long remainingNanos = waitNanos;
                     remainingNanos > 0;

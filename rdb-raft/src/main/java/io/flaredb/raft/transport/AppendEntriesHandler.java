@@ -86,11 +86,11 @@ final class AppendEntriesHandler extends NodeRequestProcessor<AppendEntriesReque
     private ApplyBacklog backlogOf(Node replica, AppendEntriesRequest request) {
         String key = request.getGroupId() + '/' + request.getPeerId();
         ApplyBacklog existing = backlogs.get(key);
-        if (existing != null && !existing.haveStopped()) {
+        if (existing != null && !existing.isStopped()) {
             return existing;
         }
         // Release the references to stopped replicas.
-        backlogs.values().removeIf(ApplyBacklog::haveStopped);
+        backlogs.values().removeIf(ApplyBacklog::isStopped);
         ApplyBacklog created = new ApplyBacklog(replica::getLastAppliedLogIndex);
         backlogs.put(key, created); // no race: a group's appends are serialized
         return created;

@@ -56,7 +56,7 @@ final class ApplyBacklog {
     }
 
     /** Returns whether the replica has stopped and therefore holds no entries. */
-    boolean haveStopped() {
+    boolean isStopped() {
         return applied() == Long.MAX_VALUE;
     }
 

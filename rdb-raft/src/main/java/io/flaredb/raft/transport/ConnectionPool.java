@@ -65,7 +65,10 @@ public final class ConnectionPool implements AutoCloseable {
         this.addresses = addresses;
         this.callbacks = callbacks;
         sweeper.scheduleWithFixedDelay(
-                this::sweep, SWEEP_INTERVAL_MILLIS, SWEEP_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
+                this::expireCalls,
+                SWEEP_INTERVAL_MILLIS,
+                SWEEP_INTERVAL_MILLIS,
+                TimeUnit.MILLISECONDS);
     }
 
     /**
@@ -73,14 +76,14 @@ public final class ConnectionPool implements AutoCloseable {
      *
      * @throws RemotingException if the address is unknown or this store is stopping
      */
-    StoreConnection to(long storeId) throws RemotingException {
+    StoreConnection get(long storeId) throws RemotingException {
         @Nullable HostAndPort address = addresses.of(storeId);
         if (address == null) {
             throw new RemotingException(
                     "store " + Long.toUnsignedString(storeId) + " has no known address");
         }
         @Nullable StoreConnection existing = connections.get(storeId);
-        if (existing != null && existing.isTo(address)) {
+        if (existing != null && existing.isUsableFor(address)) {
             return existing;
         }
         return replaceConnection(storeId, address);
@@ -88,7 +91,7 @@ public final class ConnectionPool implements AutoCloseable {
 
     /** Returns a stub for fetching snapshots from a store. */
     public RaftGrpc.RaftStub stub(long storeId) throws RemotingException {
-        return to(storeId).stub();
+        return get(storeId).stub();
     }
 
     private synchronized StoreConnection replaceConnection(long storeId, HostAndPort address)
@@ -97,7 +100,7 @@ public final class ConnectionPool implements AutoCloseable {
             throw new RemotingException("this store is stopping");
         }
         @Nullable StoreConnection existing = connections.get(storeId);
-        if (existing != null && existing.isTo(address)) {
+        if (existing != null && existing.isUsableFor(address)) {
             return existing;
         }
         StoreConnection connection =
@@ -118,10 +121,10 @@ public final class ConnectionPool implements AutoCloseable {
                 .build();
     }
 
-    private void sweep() {
+    private void expireCalls() {
         long now = System.nanoTime();
         try {
-            connections.values().forEach(connection -> connection.sweep(now));
+            connections.values().forEach(connection -> connection.expireCalls(now));
             // an uncaught exception would cancel the periodic task
         } catch (RuntimeException | Error e) {
             LOG.error("failed to expire timed-out Raft requests", e);
@@ -152,7 +155,7 @@ public final class ConnectionPool implements AutoCloseable {
                 System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(CLOSE_TIMEOUT_MILLIS);
         try {
             for (StoreConnection connection : closed) {
-                connection.awaitEnd(deadlineNanos - System.nanoTime());
+                connection.awaitTermination(deadlineNanos - System.nanoTime());
             }
         } catch (InterruptedException e) { // calls have ended; at most sockets remain open
             Thread.currentThread().interrupt();

@@ -44,7 +44,7 @@ final class FrameSender {
         if (pendingCount.getAndIncrement() != 0) {
             return; // the thread that is already sending will send this frame
         }
-        if (!RaftScheduler.putOff(this::sendAll)) {
+        if (!RaftScheduler.defer(this::sendAll)) {
             sendAll();
         }
     }
@@ -58,7 +58,7 @@ final class FrameSender {
                 return;
             }
         }
-        RaftScheduler.runElsewhere(this::sendAll);
+        RaftScheduler.runOnAnyWorker(this::sendAll);
     }
 
     /** Discards all further frames. */

@@ -42,7 +42,7 @@ final class FrameTypes {
      * Returns whether the request uses the heartbeat stream, so that it is not delayed by entries
      * or snapshots.
      */
-    static boolean isUrgent(Object request) {
+    static boolean usesHeartbeatStream(Object request) {
         return switch (request) {
             case AppendEntriesRequest append -> isHeartbeat(append);
             case InstallSnapshotRequest _ -> false;
@@ -81,11 +81,11 @@ final class FrameTypes {
         return request;
     }
 
-    static FrameType ofAnswer(FrameType requestType, Object response) {
+    static FrameType ofResponse(FrameType requestType, Object response) {
         return response instanceof ErrorResponse ? FrameType.FRAME_TYPE_ERROR : requestType;
     }
 
-    static Message parseAnswer(FrameType type, ByteString bytes)
+    static Message parseResponse(FrameType type, ByteString bytes)
             throws InvalidProtocolBufferException {
         return switch (type) {
             case FRAME_TYPE_APPEND_ENTRIES -> AppendEntriesResponse.parseFrom(bytes);

@@ -17,7 +17,7 @@ public final class GrpcTransport implements RaftRpcFactory {
 
     @Override
     public RpcClient createRpcClient(@Nullable ConfigHelper<RpcClient> helper) {
-        return new GroupClient();
+        return new GroupRpcClient();
     }
 
     @Override

@@ -29,17 +29,17 @@ public final class LeaseVoteGuard {
     }
 
     /** Records a message from the group's leader. Must be called before the response is sent. */
-    void heard(String group) {
+    void recordLeaderContact(String group) {
         lastContactNanos.put(group, System.nanoTime());
     }
 
     /** Records a TimeoutNow request from the leader of the given term. */
-    void handOver(String group, long term) {
+    void recordTransfer(String group, long term) {
         transferTerms.put(group, term + 1);
     }
 
     /** Returns whether the election for the term is part of a leadership transfer to this store. */
-    boolean followsHandOver(String group, long term) {
+    boolean isTransferElection(String group, long term) {
         Long transferTerm = transferTerms.get(group);
         return transferTerm != null && transferTerm == term;
     }
@@ -48,7 +48,7 @@ public final class LeaseVoteGuard {
      * Returns whether a leader was in contact within the election timeout. The store's start counts
      * as contact, because the previous process may have responded to a leader.
      */
-    boolean hasLeader(String group) {
+    boolean hasActiveLeader(String group) {
         return System.nanoTime() - lastContactNanos.getOrDefault(group, startNanos) < timeoutNanos;
     }
 }

@@ -101,7 +101,7 @@ final class RaftMessageStream {
     }
 
     /** Fails the calls whose deadline has passed. */
-    void sweep(long nowNanos) {
+    void expireCalls(long nowNanos) {
         calls.forEach((id, call) -> {
             if (nowNanos - call.deadlineNanos() > 0) {
                 fail(id, new InvokeTimeoutException(name + ": the request timed out"));
@@ -134,7 +134,7 @@ final class RaftMessageStream {
         }
         bytesInFlight.addAndGet(-call.bytes());
         try {
-            Message response = FrameTypes.parseAnswer(frame.getType(), frame.getMessage());
+            Message response = FrameTypes.parseResponse(frame.getType(), frame.getMessage());
             run(call.callback(), () -> call.callback().complete(response, null));
         } catch (InvalidProtocolBufferException e) {
             run(call.callback(), () -> call.callback().complete(null, e));
@@ -191,7 +191,7 @@ final class RaftMessageStream {
 
         @Override
         public void onNext(Frames responses) {
-            batcher.handOver(
+            batcher.dispatch(
                     () -> responses.getFramesList().forEach(RaftMessageStream.this::onResponse));
         }
 

@@ -148,7 +148,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
 
             @Override
             public void onNext(Frames frames) {
-                batcher.handOver(() -> frames.getFramesList().forEach(this::dispatch));
+                batcher.dispatch(() -> frames.getFramesList().forEach(this::dispatch));
             }
 
             private void dispatch(Frame frame) {
@@ -197,7 +197,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
                 case FRAME_TYPE_TRANSFER_VOTE -> submit(vote, context, request);
                 case FRAME_TYPE_TIMEOUT_NOW -> {
                     TimeoutNowRequest transfer = (TimeoutNowRequest) request;
-                    voteGuard.handOver(transfer.getGroupId(), transfer.getTerm());
+                    voteGuard.recordTransfer(transfer.getGroupId(), transfer.getTerm());
                     submit(timeoutNow, context, request);
                 }
                 case FRAME_TYPE_READ_INDEX -> {
@@ -224,7 +224,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     }
 
     private void dispatchAppendEntries(AppendEntriesRequest request, RpcContext context) {
-        voteGuard.heard(request.getGroupId());
+        voteGuard.recordLeaderContact(request.getGroupId());
         GroupExecutors executors = executorsOf(request.getGroupId());
         (FrameTypes.isHeartbeat(request) ? executors.heartbeats() : executors.entries())
                 .execute(() -> entries.handleRequest(context, request));
@@ -285,7 +285,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
             out.send(
                     Frame.newBuilder()
                             .setCall(request.getCall())
-                            .setType(FrameTypes.ofAnswer(request.getType(), response))
+                            .setType(FrameTypes.ofResponse(request.getType(), response))
                             .setMessage(((Message) response).toByteString())
                             .build());
         }
@@ -311,7 +311,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
             boolean violatesLease =
                     response instanceof RequestVoteResponse vote
                             && vote.getGranted()
-                            && voteGuard.hasLeader(group);
+                            && voteGuard.hasActiveLeader(group);
             candidate.sendResponse(
                     violatesLease
                             ? ((RequestVoteResponse) response).toBuilder().setGranted(false).build()

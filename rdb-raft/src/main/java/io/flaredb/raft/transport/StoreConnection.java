@@ -55,7 +55,7 @@ final class StoreConnection {
     }
 
     /** Returns whether this connection is to the given address and does not need to be replaced. */
-    boolean isTo(HostAndPort target) {
+    boolean isUsableFor(HostAndPort target) {
         return address.equals(target)
                 && !(broken && System.nanoTime() - createdNanos > MIN_LIFETIME_NANOS);
     }
@@ -69,13 +69,13 @@ final class StoreConnection {
     void call(FrameType type, Message request, InvokeCallback callback, long timeoutMillis)
             throws RemotingException {
         resetBackoffIfDue();
-        (FrameTypes.isUrgent(request) ? heartbeats : entries)
+        (FrameTypes.usesHeartbeatStream(request) ? heartbeats : entries)
                 .call(type, request, callback, timeoutMillis);
     }
 
-    void sweep(long nowNanos) {
-        entries.sweep(nowNanos);
-        heartbeats.sweep(nowNanos);
+    void expireCalls(long nowNanos) {
+        entries.expireCalls(nowNanos);
+        heartbeats.expireCalls(nowNanos);
     }
 
     /** Shuts down a connection that is being replaced. Snapshot transfers in progress continue. */
@@ -91,7 +91,7 @@ final class StoreConnection {
     }
 
     /** Waits until the closed channel has terminated or the timeout has expired. */
-    void awaitEnd(long nanos) throws InterruptedException {
+    void awaitTermination(long nanos) throws InterruptedException {
         channel.awaitTermination(nanos, TimeUnit.NANOSECONDS);
     }
 

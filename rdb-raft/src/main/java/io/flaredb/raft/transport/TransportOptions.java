@@ -18,27 +18,28 @@ public final class TransportOptions extends NodeOptions {
      */
     private static final Duration INSTALL_SNAPSHOT_TIMEOUT = Duration.ofDays(1);
 
-    private final ConnectionPool links;
-    private final LeaseVoteGuard elections;
-    private final AtomicInteger installing;
+    private final ConnectionPool connections;
+    private final LeaseVoteGuard voteGuard;
+    private final AtomicInteger compactionHolds;
     private final IntSupplier catchUpMargin;
 
     /**
      * Creates the options of one group.
      *
-     * @param elections the store's vote guard
-     * @param installing the number of holds that delay log compaction; the transport updates it
+     * @param voteGuard the store's vote guard
+     * @param compactionHolds the number of holds that delay log compaction; the transport updates
+     *     it
      * @param catchUpMargin supplies the number of entries by which a new replica may lag when it
      *     becomes a voter
      */
     public TransportOptions(
-            ConnectionPool links,
-            LeaseVoteGuard elections,
-            AtomicInteger installing,
+            ConnectionPool connections,
+            LeaseVoteGuard voteGuard,
+            AtomicInteger compactionHolds,
             IntSupplier catchUpMargin) {
-        this.links = links;
-        this.elections = elections;
-        this.installing = installing;
+        this.connections = connections;
+        this.voteGuard = voteGuard;
+        this.compactionHolds = compactionHolds;
         this.catchUpMargin = catchUpMargin;
         setRpcInstallSnapshotTimeout((int) INSTALL_SNAPSHOT_TIMEOUT.toMillis());
     }
@@ -52,15 +53,15 @@ public final class TransportOptions extends NodeOptions {
         return catchUpMargin.getAsInt();
     }
 
-    ConnectionPool links() {
-        return links;
+    ConnectionPool connections() {
+        return connections;
     }
 
-    LeaseVoteGuard elections() {
-        return elections;
+    LeaseVoteGuard voteGuard() {
+        return voteGuard;
     }
 
-    AtomicInteger installing() {
-        return installing;
+    AtomicInteger compactionHolds() {
+        return compactionHolds;
     }
 }

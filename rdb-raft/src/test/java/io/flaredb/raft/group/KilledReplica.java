@@ -2,7 +2,7 @@ package io.flaredb.raft.group;
 
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftOptions;
-import io.flaredb.raft.testing.PutMachine;
+import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
 import io.flaredb.rpc.HostAndPort;
@@ -23,7 +23,7 @@ final class KilledReplica {
     public static void main(String[] args) throws InterruptedException {
         long clusterId = Long.parseLong(args[1]);
         int first = Integer.parseInt(args[2]);
-        RaftOptions options = new RaftOptions(clusterId, 1, TestCluster.QUICK, 500);
+        RaftOptions options = new RaftOptions(clusterId, 1, TestCluster.FAST_ELECTIONS, 500);
         try (TestStore store =
                 new TestStore(
                         Path.of(args[0]), options, new ConcurrentHashMap<Long, HostAndPort>())) {
@@ -36,7 +36,7 @@ final class KilledReplica {
             for (int i = first; !System.out.checkError(); i++) {
                 permits.acquire();
                 int n = i;
-                group.propose(PutMachine.put("k" + n, "v" + n))
+                group.propose(PutStateMachine.put("k" + n, "v" + n))
                         .whenComplete((index, failure) -> {
                             if (failure == null) {
                                 System.out.println("put " + n);

@@ -28,20 +28,20 @@ class LeaderTransfersTest {
 
     @Test
     void tracksTransferFromRequestUntilEndOfTerm() {
-        assertThat(transfers.wereAskedForIn(3)).isFalse();
+        assertThat(transfers.wasRequestedIn(3)).isFalse();
         CompletableFuture<Void> transfer =
                 transfers.begin(
                         OTHER,
                         3,
                         () -> {
-                            assertThat(transfers.wereAskedForIn(3)).isTrue();
+                            assertThat(transfers.wasRequestedIn(3)).isTrue();
                             return null;
                         });
         // The transfer timed out, but the target can still be elected.
-        transfers.see(ledBy(SELF, 3));
+        transfers.onStateChanged(ledBy(SELF, 3));
         assertThat(transfer.exceptionNow()).isInstanceOf(RaftOutcomeUnknownException.class);
-        assertThat(transfers.wereAskedForIn(3)).isTrue();
-        assertThat(transfers.wereAskedForIn(4)).isFalse();
+        assertThat(transfers.wasRequestedIn(3)).isTrue();
+        assertThat(transfers.wasRequestedIn(4)).isFalse();
     }
 
     @Test
@@ -52,15 +52,15 @@ class LeaderTransfersTest {
                         3,
                         () -> new GroupBusyException("a configuration change is in progress"));
         assertThat(rejected).isCompletedExceptionally();
-        assertThat(transfers.wereAskedForIn(3)).isFalse();
+        assertThat(transfers.wasRequestedIn(3)).isFalse();
     }
 
     @Test
     void completesWhenTargetBecomesLeader() {
         CompletableFuture<Void> transfer = transfers.begin(OTHER, 3, () -> null);
-        transfers.see(new GroupState(GroupState.Role.FOLLOWER, null, 4));
+        transfers.onStateChanged(new GroupState(GroupState.Role.FOLLOWER, null, 4));
         assertThat(transfer).isNotDone();
-        transfers.see(ledBy(OTHER, 4));
+        transfers.onStateChanged(ledBy(OTHER, 4));
         assertThat(transfer).isCompleted();
     }
 }

@@ -40,7 +40,7 @@ class SendingThreadsTest {
                         id, new TestStore(dataDirectory, cluster.options(id), addresses));
             }
             cluster.startAll(TestCluster.REGION, 1, 2, 3);
-            cluster.keepLeader();
+            cluster.pinLeader();
             cluster.put("first", "x");
             addresses.lookupThreads.clear();
             for (int i = 0; i < writes; i++) {

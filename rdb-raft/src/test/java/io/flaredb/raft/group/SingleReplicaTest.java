@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftOutcomeUnknownException;
-import io.flaredb.raft.testing.PutMachine;
+import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.raftlog.RaftLog;
@@ -49,8 +49,8 @@ class SingleReplicaTest {
     @Test
     void electsItselfAndAppliesProposals() {
         RaftGroup<Long> group = cluster.leader();
-        long first = group.propose(PutMachine.put("a", "1")).join();
-        long second = group.propose(PutMachine.put("a", "2")).join();
+        long first = group.propose(PutStateMachine.put("a", "1")).join();
+        long second = group.propose(PutStateMachine.put("a", "2")).join();
         assertThat(second).isEqualTo(first + 1);
         assertThat(cluster.get(1, "a")).isEqualTo("2");
         assertThat(group.state().leader()).isEqualTo(TestCluster.peer(1));
@@ -58,7 +58,7 @@ class SingleReplicaTest {
 
     @Test
     void servesReadIndexAndLeaseReads() {
-        long index = cluster.leader().propose(PutMachine.put("a", "1")).join();
+        long index = cluster.leader().propose(PutStateMachine.put("a", "1")).join();
         for (RaftGroup.Consistency consistency : RaftGroup.Consistency.values()) {
             assertThat(cluster.leader().readIndex(consistency).join())
                     .isGreaterThanOrEqualTo(index);
@@ -68,10 +68,10 @@ class SingleReplicaTest {
     @Test
     void allowsLocalReadsWhileLeader() {
         RaftGroup<Long> group = cluster.leader();
-        assertThat(group.isCurrent()).isTrue();
+        assertThat(group.canReadLocally()).isTrue();
         restart();
-        assertThat(group.isCurrent()).isFalse();
-        assertThat(cluster.leader().isCurrent()).isTrue();
+        assertThat(group.canReadLocally()).isFalse();
+        assertThat(cluster.leader().canReadLocally()).isTrue();
     }
 
     @Test
@@ -139,11 +139,12 @@ class SingleReplicaTest {
     @Test
     void stateMachineExceptionIsFatal() {
         RaftGroup<Long> group = cluster.leader();
-        assertThatThrownBy(() -> group.propose(PutMachine.put("fail", "injected failure")).join())
+        assertThatThrownBy(
+                        () -> group.propose(PutStateMachine.put("fail", "injected failure")).join())
                 .isInstanceOf(CompletionException.class)
                 .hasCauseInstanceOf(RaftOutcomeUnknownException.class);
         await().atMost(TestCluster.DEADLINE).until(() -> !cluster.store(1).fatal.isEmpty());
-        assertThatThrownBy(() -> group.propose(PutMachine.put("a", "1")).join())
+        assertThatThrownBy(() -> group.propose(PutStateMachine.put("a", "1")).join())
                 .hasCauseInstanceOf(ClosedException.class);
     }
 
@@ -155,7 +156,7 @@ class SingleReplicaTest {
         log().truncateSuffix(log().lastIndex() - 10);
         restart();
 
-        assertThatThrownBy(() -> cluster.leader().propose(PutMachine.put("b", "1")).join())
+        assertThatThrownBy(() -> cluster.leader().propose(PutStateMachine.put("b", "1")).join())
                 .hasCauseInstanceOf(RaftOutcomeUnknownException.class);
         await().atMost(TestCluster.DEADLINE)
                 .until(() ->
@@ -171,7 +172,7 @@ class SingleReplicaTest {
             Runnable proposing =
                     () -> {
                         while (group.state().role() == GroupState.Role.LEADER) {
-                            outcomes.add(group.propose(PutMachine.put("a", "1")));
+                            outcomes.add(group.propose(PutStateMachine.put("a", "1")));
                         }
                     };
             List<Thread> threads = List.of(new Thread(proposing), new Thread(proposing));
@@ -191,7 +192,7 @@ class SingleReplicaTest {
     void rejectsOperationsAfterClose() {
         RaftGroup<Long> group = cluster.leader();
         group.close();
-        assertThatThrownBy(() -> group.propose(PutMachine.put("a", "1")).join())
+        assertThatThrownBy(() -> group.propose(PutStateMachine.put("a", "1")).join())
                 .hasCauseInstanceOf(ClosedException.class);
         assertThatThrownBy(() -> group.readIndex(RaftGroup.Consistency.READ_INDEX).join())
                 .hasCauseInstanceOf(ClosedException.class);

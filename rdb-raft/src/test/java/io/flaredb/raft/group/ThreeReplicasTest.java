@@ -9,7 +9,7 @@ import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftPeer;
-import io.flaredb.raft.testing.PutMachine;
+import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
 import io.flaredb.storage.RegionId;
@@ -44,7 +44,7 @@ class ThreeReplicasTest {
 
     private void startThree() {
         cluster.startAll(TestCluster.REGION, 1, 2, 3);
-        cluster.keepLeader();
+        cluster.pinLeader();
     }
 
     private long followerId() {
@@ -76,7 +76,7 @@ class ThreeReplicasTest {
         }
         RaftGroup<Long> follower = cluster.group(followerId());
         await().atMost(TestCluster.DEADLINE).until(() -> follower.state().leader() != null);
-        assertThatThrownBy(() -> follower.propose(PutMachine.put("b", "1")).join())
+        assertThatThrownBy(() -> follower.propose(PutStateMachine.put("b", "1")).join())
                 .hasCauseInstanceOf(NotLeaderException.class)
                 .hasMessageContaining("the leader is " + cluster.leader().self());
     }
@@ -85,21 +85,21 @@ class ThreeReplicasTest {
     void onlyProposerSeesDecodedEntry() {
         startThree();
         RaftGroup<Long> leader = cluster.leader();
-        leader.propose(PutMachine.put("a", "1"), "a put").join();
-        assertThat(((PutMachine) leader.machine()).lastDecoded).isEqualTo("a put");
+        leader.propose(PutStateMachine.put("a", "1"), "a put").join();
+        assertThat(((PutStateMachine) leader.machine()).lastDecoded).isEqualTo("a put");
 
         RaftGroup<Long> follower = cluster.group(followerId());
         cluster.awaitValue(follower.self().storeId(), "a", "1");
-        assertThat(((PutMachine) follower.machine()).lastDecoded).isNull();
+        assertThat(((PutStateMachine) follower.machine()).lastDecoded).isNull();
     }
 
     @Test
     void decodedFormIsNotUsedForDifferentEntry() {
         startThree();
-        byte[] bytes = PutMachine.put("a", "1");
+        byte[] bytes = PutStateMachine.put("a", "1");
         Proposal<Long> proposal = new Proposal<>(cluster.leader(), bytes, "a put");
         assertThat(proposal.decoded(bytes)).isEqualTo("a put");
-        assertThat(proposal.decoded(PutMachine.put("a", "1"))).isNull();
+        assertThat(proposal.decoded(PutStateMachine.put("a", "1"))).isNull();
     }
 
     @Test
@@ -134,7 +134,7 @@ class ThreeReplicasTest {
     void survivesLeaderLossAndRejoin() {
         startThree();
         cluster.putMany("before", 300, "v");
-        cluster.electAfter(TestCluster.QUICK.electionTimeout());
+        cluster.setElectionTimeout(TestCluster.FAST_ELECTIONS.electionTimeout());
         long lost = cluster.leader().self().storeId();
         cluster.stop(lost);
         cluster.put("meanwhile", "1");
@@ -165,12 +165,12 @@ class ThreeReplicasTest {
                 cluster.stop(id);
             }
         }
-        cluster.electAfter(TestCluster.QUICK.electionTimeout());
+        cluster.setElectionTimeout(TestCluster.FAST_ELECTIONS.electionTimeout());
         assertThatThrownBy(() -> leader.readIndex(RaftGroup.Consistency.READ_INDEX).join())
                 .hasCauseInstanceOf(RaftFailure.class);
         await().atMost(TestCluster.DEADLINE)
                 .until(() -> leader.state().role() == GroupState.Role.FOLLOWER);
-        assertThatThrownBy(() -> leader.propose(PutMachine.put("a", "2")).join())
+        assertThatThrownBy(() -> leader.propose(PutStateMachine.put("a", "2")).join())
                 .hasCauseInstanceOf(NotLeaderException.class);
         long restarted = leader.self().storeId() == 1 ? 2 : 1;
         cluster.open(restarted).start(TestCluster.REGION, restarted, RaftConfiguration.UNKNOWN);
@@ -287,13 +287,13 @@ class ThreeReplicasTest {
         long behind = followerId();
         cluster.stop(behind);
         cluster.putMany("new", 300, "w");
-        cluster.cutLogs();
+        cluster.compactLogs();
         cluster.open(behind).start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN);
         awaitSameContents(1, 2, 3);
         byte[] expectedMetadata = "metadata".getBytes(java.nio.charset.StandardCharsets.UTF_8);
         await().atMost(TestCluster.DEADLINE) // the metadata is delivered after the data is visible
                 .untilAsserted(() ->
-                        assertThat(cluster.store(behind).description(TestCluster.REGION))
+                        assertThat(cluster.store(behind).receivedMetadata(TestCluster.REGION))
                                 .isEqualTo(expectedMetadata));
         restart(behind);
         awaitSameContents(1, 2, 3);
@@ -308,7 +308,7 @@ class ThreeReplicasTest {
         long maxBacklogBytes = Runtime.getRuntime().maxMemory() / 4;
         String value = "x".repeat(64 << 10);
         int entries = (int) (maxBacklogBytes / value.length()) + 1_000;
-        Lock applying = cluster.store(slow).machine(TestCluster.REGION).applying;
+        Lock applying = cluster.store(slow).machine(TestCluster.REGION).applyLock;
         applying.lock();
         try {
             cluster.putMany("k", entries, value);
@@ -318,14 +318,14 @@ class ThreeReplicasTest {
         }
         awaitSameContents(1, 2, 3);
         // no snapshot was sent
-        assertThat(cluster.store(slow).description(TestCluster.REGION)).isEmpty();
+        assertThat(cluster.store(slow).receivedMetadata(TestCluster.REGION)).isEmpty();
     }
 
     @Test
     void newMemberReceivesSnapshot() {
         startThree();
         cluster.putMany("k", 300, "v");
-        cluster.cutLogs();
+        cluster.compactLogs();
         cluster.open(4).start(TestCluster.REGION, 4, RaftConfiguration.UNKNOWN);
         changeWithRetry(leader -> leader.addPeer(TestCluster.peer(4)));
         awaitSameContents(1, 2, 3, 4);

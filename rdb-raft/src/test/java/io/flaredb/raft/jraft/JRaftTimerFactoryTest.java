@@ -19,7 +19,7 @@ class JRaftTimerFactoryTest {
         try {
             long seconds =
                     timers.schedule(() -> {}, 15, TimeUnit.MINUTES).getDelay(TimeUnit.SECONDS);
-            assertThat(seconds).isLessThanOrEqualTo(JRaftTimerFactory.LONGEST_DELAY.toSeconds());
+            assertThat(seconds).isLessThanOrEqualTo(JRaftTimerFactory.MAX_DELAY.toSeconds());
         } finally {
             timers.shutdown();
         }

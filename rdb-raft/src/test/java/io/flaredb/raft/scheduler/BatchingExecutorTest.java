@@ -129,7 +129,7 @@ class BatchingExecutorTest {
     private static Set<Thread> threadsOfThreeGroups() {
         Queue<Thread> threads = new ConcurrentLinkedQueue<>();
         BatchingExecutor executor = new BatchingExecutor(1);
-        executor.handOver(() -> {
+        executor.dispatch(() -> {
             for (int i = 0; i < 3; i++) {
                 new LimitedExecutor(1).execute(() -> threads.add(Thread.currentThread()));
             }
@@ -145,7 +145,7 @@ class BatchingExecutorTest {
         LimitedExecutor group = new LimitedExecutor(1);
         AtomicInteger handled = new AtomicInteger();
         assertThatThrownBy(() ->
-                        executor.handOver(() -> {
+                        executor.dispatch(() -> {
                             group.execute(handled::incrementAndGet);
                             throw new IllegalStateException("injected failure");
                         }))
@@ -158,7 +158,7 @@ class BatchingExecutorTest {
     void acceptsTaskDuringDispatch() {
         BatchingExecutor executor = new BatchingExecutor(1);
         AtomicInteger handled = new AtomicInteger();
-        executor.handOver(() -> executor.execute(handled::incrementAndGet));
+        executor.dispatch(() -> executor.execute(handled::incrementAndGet));
         executor.execute(handled::incrementAndGet);
         awaitThat(() -> handled.get() == 2);
     }
@@ -167,8 +167,8 @@ class BatchingExecutorTest {
     @Test
     void runsSingleQueueWithoutBatching() throws InterruptedException {
         BlockingQueue<Boolean> inBatch = new LinkedBlockingQueue<>();
-        Runnable probe = () -> inBatch.add(RaftScheduler.putOff(() -> {}));
-        new BatchingExecutor(1).handOver(() -> new LimitedExecutor(1).execute(probe));
+        Runnable probe = () -> inBatch.add(RaftScheduler.defer(() -> {}));
+        new BatchingExecutor(1).dispatch(() -> new LimitedExecutor(1).execute(probe));
         assertThat(inBatch.poll(DEADLINE.toSeconds(), TimeUnit.SECONDS)).isFalse();
     }
 
@@ -213,7 +213,7 @@ class BatchingExecutorTest {
      * batch and cannot defer tasks.
      */
     private static void deferRecording(String label, Queue<String> seen) {
-        if (!RaftScheduler.putOff(() -> seen.add(label))) {
+        if (!RaftScheduler.defer(() -> seen.add(label))) {
             seen.add("not " + label);
         }
     }
@@ -221,9 +221,9 @@ class BatchingExecutorTest {
     @Test
     void doesNotDeferOutsideBatch() throws InterruptedException {
         BlockingQueue<Boolean> deferred = new LinkedBlockingQueue<>();
-        new LimitedExecutor(1).execute(() -> deferred.add(RaftScheduler.putOff(() -> {})));
+        new LimitedExecutor(1).execute(() -> deferred.add(RaftScheduler.defer(() -> {})));
         assertThat(deferred.poll(DEADLINE.toSeconds(), TimeUnit.SECONDS)).isFalse();
-        assertThat(RaftScheduler.putOff(() -> {})).isFalse();
+        assertThat(RaftScheduler.defer(() -> {})).isFalse();
     }
 
     /** Polls frequently, because most conditions hold within a millisecond. */
@@ -245,12 +245,12 @@ class BatchingExecutorTest {
         }
 
         @Override
-        public boolean isOfLog() {
+        public boolean isLogQueue() {
             return logQueue;
         }
 
         @Override
-        public boolean writesOnce() {
+        public boolean hasSingleLogWrite() {
             return logQueue;
         }
 

@@ -59,7 +59,7 @@ class RaftSchedulerTest {
         for (Thread thread : threads) {
             thread.join();
         }
-        queue.end();
+        queue.drainAndStop();
         assertThat(failures).isEmpty();
         assertThat(handled).hasValue((long) publishers * eventsPerPublisher);
     }
@@ -81,7 +81,7 @@ class RaftSchedulerTest {
             // Fill the queue.
         }
         release.countDown();
-        queue.end();
+        queue.drainAndStop();
         assertThat(seen).containsExactly("1 last", "2", "2", "2 last");
     }
 
@@ -104,8 +104,8 @@ class RaftSchedulerTest {
                     taken.set(done.await(2, TimeUnit.MILLISECONDS));
                 });
         publish(first, 1);
-        first.end();
-        second.end();
+        first.drainAndStop();
+        second.drainAndStop();
         return taken.get();
     }
 
@@ -125,12 +125,12 @@ class RaftSchedulerTest {
         RingBuffer<AtomicLong> first =
                 start((event, sequence, endOfBatch) -> {
                     publish(second, 1);
-                    RaftScheduler.runAfterwards(() -> seen.add("follow-up"));
+                    RaftScheduler.runAfterCurrentQueue(() -> seen.add("follow-up"));
                     seen.add("first");
                 });
         publish(first, 1);
-        first.end();
-        second.end();
+        first.drainAndStop();
+        second.drainAndStop();
         return List.copyOf(seen);
     }
 
@@ -139,13 +139,13 @@ class RaftSchedulerTest {
         CountDownLatch done = new CountDownLatch(2);
         RingBuffer<AtomicLong> queue =
                 start((event, sequence, endOfBatch) -> {
-                    RaftScheduler.runAfterwards(done::countDown);
-                    RaftScheduler.runAfterwards(done::countDown);
+                    RaftScheduler.runAfterCurrentQueue(done::countDown);
+                    RaftScheduler.runAfterCurrentQueue(done::countDown);
                     done.await();
                 });
         publish(queue, 1);
         await().atMost(DEADLINE).until(() -> done.getCount() == 0);
-        queue.end();
+        queue.drainAndStop();
     }
 
     @Test
@@ -153,19 +153,19 @@ class RaftSchedulerTest {
         CountDownLatch done = new CountDownLatch(1);
         RingBuffer<AtomicLong> queue =
                 start((event, sequence, endOfBatch) -> {
-                    RaftScheduler.runAfterwards(() -> {
+                    RaftScheduler.runAfterCurrentQueue(() -> {
                         throw new IllegalStateException("injected failure");
                     });
-                    RaftScheduler.runAfterwards(done::countDown);
+                    RaftScheduler.runAfterCurrentQueue(done::countDown);
                 });
         publish(queue, 1);
         await().atMost(DEADLINE).until(() -> done.getCount() == 0);
-        queue.end();
+        queue.drainAndStop();
     }
 
     @Test
     void rejectsFollowUpFromNonWorkerThread() {
-        assertThat(RaftScheduler.runAfterwards(() -> {})).isFalse();
+        assertThat(RaftScheduler.runAfterCurrentQueue(() -> {})).isFalse();
     }
 
     /** JRaft's log manager briefly waits in this way when it looks up the last log ID. */
@@ -180,7 +180,7 @@ class RaftSchedulerTest {
                 });
         publish(first, 1);
         await().atMost(DEADLINE).until(() -> done.getCount() == 0);
-        first.end();
+        first.drainAndStop();
     }
 
     @Test
@@ -197,7 +197,7 @@ class RaftSchedulerTest {
         publish(free, 1);
         await().atMost(DEADLINE).until(() -> handled.get() == 1);
         release.countDown();
-        blocked.forEach(RingBuffer::end);
+        blocked.forEach(RingBuffer::drainAndStop);
     }
 
     @Test
@@ -212,7 +212,7 @@ class RaftSchedulerTest {
                 });
         publish(queue, 1);
         publish(queue, 2);
-        queue.end();
+        queue.drainAndStop();
         assertThat(handled).hasValue(1);
         assertThat(failures).singleElement().isInstanceOf(IllegalStateException.class);
     }

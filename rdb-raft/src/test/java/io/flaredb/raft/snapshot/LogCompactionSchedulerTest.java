@@ -63,7 +63,7 @@ class LogCompactionSchedulerTest {
 
     /** Writes slightly less than the busy region's own compaction threshold. */
     private void writeUntilCompacted() {
-        write(BUSY, SnapshotManager.AFTER_BYTES - VALUE_BYTES);
+        write(BUSY, SnapshotManager.COMPACTION_THRESHOLD_BYTES - VALUE_BYTES);
         await().atMost(TestCluster.DEADLINE).until(() -> isCompacted(BUSY));
     }
 

@@ -36,8 +36,8 @@ class SnapshotReceiverTest {
         return directory;
     }
 
-    private static MetadataSnapshot.At snapshot(long index) {
-        return new MetadataSnapshot.At(
+    private static MetadataSnapshot.Location snapshot(long index) {
+        return new MetadataSnapshot.Location(
                 SENDER,
                 SnapshotMeta.newBuilder()
                         .setLastIncludedIndex(index)
@@ -95,7 +95,7 @@ class SnapshotReceiverTest {
         await().atMost(TestCluster.DEADLINE).until(joined::isDone);
         assertThat(receiver.isOk()).isTrue();
         ReceivedSnapshot fetched = Objects.requireNonNull(receiver.getReader());
-        assertThat(fetched.at()).isEqualTo(snapshot(15));
+        assertThat(fetched.location()).isEqualTo(snapshot(15));
         assertThat(content()).isEqualTo("records");
     }
 
@@ -124,7 +124,8 @@ class SnapshotReceiverTest {
         receiver.cancel();
         assertThat(
                         receiver.resume(
-                                new MetadataSnapshot.At(new RaftPeer(3, 3), snapshot(10).meta())))
+                                new MetadataSnapshot.Location(
+                                        new RaftPeer(3, 3), snapshot(10).meta())))
                 .isFalse();
     }
 
@@ -134,7 +135,7 @@ class SnapshotReceiverTest {
         assertThat(receiver.resume(snapshot(10))).isFalse();
         receiver.cancel();
         sendAll();
-        receiver.giveUp();
+        receiver.abort();
         assertThat(receiver.resume(snapshot(10))).isFalse();
         assertThat(directory).doesNotExist();
     }

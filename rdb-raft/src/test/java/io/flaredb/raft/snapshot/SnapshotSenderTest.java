@@ -120,7 +120,7 @@ class SnapshotSenderTest {
         return new StoppedReplica(TestCluster.REGION, machine);
     }
 
-    private Status requestSnapshot(SnapshotSender.Groups groups) {
+    private Status requestSnapshot(SnapshotSender.ReplicaLookup groups) {
         StatusObserver observer = new StatusObserver(true);
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL);
                 SnapshotSender snapshotSender =

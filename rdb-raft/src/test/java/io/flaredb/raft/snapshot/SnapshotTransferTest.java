@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.group.RaftGroup;
-import io.flaredb.raft.testing.PutMachine;
+import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
 import io.flaredb.storage.RawEntry;
@@ -50,7 +50,7 @@ class SnapshotTransferTest {
     private void startThree(long sendBytesPerSecond, int snapshotAfterEntries) {
         cluster = new TestCluster(dir, snapshotAfterEntries, sendBytesPerSecond);
         cluster.startAll(TestCluster.REGION, 1, 2, 3);
-        cluster.keepLeader();
+        cluster.pinLeader();
     }
 
     private long leaderId() {
@@ -72,7 +72,7 @@ class SnapshotTransferTest {
         cluster.awaitValue(behind, "old49", VALUE);
         cluster.stop(behind);
         cluster.putMany("new", 300, VALUE);
-        cluster.cutLogs();
+        cluster.compactLogs();
         return behind;
     }
 
@@ -106,7 +106,8 @@ class SnapshotTransferTest {
                                 .replicas()
                                 .install(
                                         TestCluster.REGION,
-                                        new PutMachine(TestCluster.REGION, broken.engine).range(),
+                                        new PutStateMachine(TestCluster.REGION, broken.engine)
+                                                .range(),
                                         lost,
                                         0,
                                         new byte[0],
@@ -115,11 +116,11 @@ class SnapshotTransferTest {
         cluster.stop(behind);
         TestStore store = cluster.open(behind);
         assertThat(store.engine.replicas().isInstalling(TestCluster.REGION)).isTrue();
-        PutMachine machine = new PutMachine(TestCluster.REGION, store.engine);
-        machine.lastMembers = TestCluster.members(1, 2, 3).voters();
+        PutStateMachine machine = new PutStateMachine(TestCluster.REGION, store.engine);
+        machine.lastKnownPeers = TestCluster.members(1, 2, 3).voters();
         RaftGroup<Long> group =
                 store.start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN, machine);
-        assertThatThrownBy(() -> group.propose(PutMachine.put("a", "1")).join())
+        assertThatThrownBy(() -> group.propose(PutStateMachine.put("a", "1")).join())
                 .hasCauseInstanceOf(RaftFailure.class);
         awaitSameContents();
         await().atMost(TestCluster.DEADLINE) // the data is visible before the install ends
@@ -132,21 +133,21 @@ class SnapshotTransferTest {
         startThree(64L << 20);
         long behind = createLaggingFollower();
         TestStore broken = cluster.open(behind);
-        PutMachine failing = new PutMachine(TestCluster.REGION, broken.engine);
-        failing.failsWhenInstalled = true;
+        PutStateMachine failing = new PutStateMachine(TestCluster.REGION, broken.engine);
+        failing.failOnInstall = true;
         broken.start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN, failing);
         await().atMost(TestCluster.DEADLINE).until(() -> !broken.fatal.isEmpty());
         cluster.stop(behind);
 
         TestStore store = cluster.open(behind);
         assertThat(store.engine.replicas().isInstalling(TestCluster.REGION)).isTrue();
-        PutMachine machine = new PutMachine(TestCluster.REGION, store.engine);
-        machine.lastMembers = TestCluster.members(1, 2, 3).voters();
+        PutStateMachine machine = new PutStateMachine(TestCluster.REGION, store.engine);
+        machine.lastKnownPeers = TestCluster.members(1, 2, 3).voters();
         store.start(TestCluster.REGION, behind, RaftConfiguration.UNKNOWN, machine);
         awaitSameContents();
         await().atMost(TestCluster.DEADLINE) // the metadata is delivered after the data is visible
                 .untilAsserted(() ->
-                        assertThat(store.description(TestCluster.REGION))
+                        assertThat(store.receivedMetadata(TestCluster.REGION))
                                 .asString()
                                 .isEqualTo("metadata"));
     }

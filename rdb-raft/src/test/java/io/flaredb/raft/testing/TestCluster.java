@@ -38,7 +38,7 @@ public final class TestCluster implements AutoCloseable {
     public static final RegionId REGION = new RegionId(1);
     public static final Duration DEADLINE = Duration.ofSeconds(60);
 
-    public static final RaftTiming QUICK =
+    public static final RaftTiming FAST_ELECTIONS =
             new RaftTiming(Duration.ofMillis(500), Duration.ofMillis(500));
 
     /** An election timeout that exceeds any pause on a loaded machine. */
@@ -71,7 +71,8 @@ public final class TestCluster implements AutoCloseable {
     }
 
     public RaftOptions options(long storeId) {
-        return new RaftOptions(clusterId, storeId, QUICK, snapshotAfterEntries, sendBytesPerSecond);
+        return new RaftOptions(
+                clusterId, storeId, FAST_ELECTIONS, snapshotAfterEntries, sendBytesPerSecond);
     }
 
     public TestStore open(long storeId) {
@@ -130,18 +131,18 @@ public final class TestCluster implements AutoCloseable {
      * transfer. Otherwise a 500 ms pause, for example for garbage collection, would trigger an
      * election.
      */
-    public void keepLeader() {
+    public void pinLeader() {
         eventually()
                 .until(() -> {
-                    electAfter(QUICK.electionTimeout());
+                    setElectionTimeout(FAST_ELECTIONS.electionTimeout());
                     RaftGroup<Long> leader = leader();
-                    electAfter(LONG_ELECTION_TIMEOUT);
+                    setElectionTimeout(LONG_ELECTION_TIMEOUT);
                     return isFollowedByAll(leader);
                 });
     }
 
     /** Sets the election timeout of the running replicas. */
-    public void electAfter(Duration timeout) {
+    public void setElectionTimeout(Duration timeout) {
         replicas().forEach(node -> node.resetElectionTimeoutMs((int) timeout.toMillis()));
     }
 
@@ -151,7 +152,7 @@ public final class TestCluster implements AutoCloseable {
     }
 
     private List<Node> replicas() {
-        return NodeManager.getInstance().getNodesByGroupId(PeerIdCodec.group(clusterId, REGION));
+        return NodeManager.getInstance().getNodesByGroupId(PeerIdCodec.groupId(clusterId, REGION));
     }
 
     /** Polls immediately and frequently, because most conditions already hold. */
@@ -187,7 +188,7 @@ public final class TestCluster implements AutoCloseable {
                         return false;
                     }
                     try {
-                        leader.propose(PutMachine.put(key, value)).join();
+                        leader.propose(PutStateMachine.put(key, value)).join();
                         return true;
                     } catch (CompletionException e) {
                         if (e.getCause() instanceof RaftFailure) {
@@ -200,13 +201,13 @@ public final class TestCluster implements AutoCloseable {
 
     /**
      * Writes {@code count} keys, named with the prefix and a number from 0, in pipelined batches,
-     * and waits for all of them. With several replicas, call {@link #keepLeader} first.
+     * and waits for all of them. With several replicas, call {@link #pinLeader} first.
      */
     public void putMany(String prefix, int count, String value) {
         RaftGroup<Long> leader = leader();
         List<CompletableFuture<Long>> window = new ArrayList<>();
         for (int i = 0; i < count; i++) {
-            window.add(leader.propose(PutMachine.put(prefix + i, value)));
+            window.add(leader.propose(PutStateMachine.put(prefix + i, value)));
             if (window.size() == 256 || i == count - 1) {
                 window.forEach(CompletableFuture::join);
                 window.clear();
@@ -215,7 +216,7 @@ public final class TestCluster implements AutoCloseable {
     }
 
     /** Compacts all existing entries out of the log of every running store. */
-    public void cutLogs() {
+    public void compactLogs() {
         for (int i = 0; i < 2; i++) { // JRaft compacts up to the previous snapshot
             put("compact" + i, "x");
             for (TestStore store : stores.values()) {
@@ -233,7 +234,7 @@ public final class TestCluster implements AutoCloseable {
     }
 
     public @Nullable String get(long storeId, RegionId region, String key) {
-        Bytes value = store(storeId).engine.get(PutMachine.key(region, key));
+        Bytes value = store(storeId).engine.get(PutStateMachine.key(region, key));
         return value == null ? null : new String(value.unsafeArray(), UTF_8);
     }
 

@@ -26,7 +26,7 @@ public final class TestStore implements AutoCloseable {
     public final RpcServer server;
     public final List<Throwable> fatal = new CopyOnWriteArrayList<>();
     final Map<RegionId, RaftGroup<Long>> groups = new ConcurrentHashMap<>();
-    private final Map<RegionId, PutMachine> machines = new ConcurrentHashMap<>();
+    private final Map<RegionId, PutStateMachine> machines = new ConcurrentHashMap<>();
 
     /** Opens a store and registers its address in {@code addresses}, which all stores share. */
     public TestStore(Path dir, RaftOptions options, Map<Long, HostAndPort> addresses) {
@@ -42,19 +42,19 @@ public final class TestStore implements AutoCloseable {
     }
 
     public RaftGroup<Long> start(RegionId region, long peerId, RaftConfiguration initial) {
-        return start(region, peerId, initial, new PutMachine(region, engine));
+        return start(region, peerId, initial, new PutStateMachine(region, engine));
     }
 
     public RaftGroup<Long> start(
-            RegionId region, long peerId, RaftConfiguration initial, PutMachine machine) {
+            RegionId region, long peerId, RaftConfiguration initial, PutStateMachine machine) {
         RaftGroup<Long> group = host.start(region, peerId, initial, machine);
         machines.put(region, machine);
         groups.put(region, group);
         return group;
     }
 
-    public PutMachine machine(RegionId region) {
-        PutMachine machine = machines.get(region);
+    public PutStateMachine machine(RegionId region) {
+        PutStateMachine machine = machines.get(region);
         if (machine == null) {
             throw new IllegalArgumentException("no region " + region + " on store " + id);
         }
@@ -65,8 +65,8 @@ public final class TestStore implements AutoCloseable {
      * Returns the metadata received with the last snapshot, or an empty array if none was
      * installed.
      */
-    public byte[] description(RegionId region) {
-        return machine(region).description;
+    public byte[] receivedMetadata(RegionId region) {
+        return machine(region).receivedMetadata;
     }
 
     @Override

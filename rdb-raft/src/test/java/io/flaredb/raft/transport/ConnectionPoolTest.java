@@ -59,7 +59,7 @@ class ConnectionPoolTest {
                 new ConnectionPool(store -> new HostAndPort("fe80::1%eth0", 1), Runnable::run)) {
             ThreadRecorder callback = new ThreadRecorder();
             connections
-                    .to(1)
+                    .get(1)
                     .call(
                             FrameType.FRAME_TYPE_APPEND_ENTRIES,
                             UNKNOWN_GROUP_REQUEST,
@@ -93,7 +93,7 @@ class ConnectionPoolTest {
             for (int store = 1; store <= stores; store++) {
                 ThreadRecorder callback = new ThreadRecorder();
                 connections
-                        .to(store)
+                        .get(store)
                         .call(
                                 FrameType.FRAME_TYPE_APPEND_ENTRIES,
                                 UNKNOWN_GROUP_REQUEST,

@@ -186,17 +186,17 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     }
 
     @Override
-    public byte[] describe() {
+    public byte[] snapshotMetadata() {
         return description.current().toByteArray();
     }
 
     @Override
-    public List<RaftPeer> lastMembers() {
+    public List<RaftPeer> lastKnownPeers() {
         return description.peers();
     }
 
     @Override
-    public void installed(byte[] installed) {
+    public void onSnapshotInstalled(byte[] installed) {
         description.installed(installed);
     }
 }

@@ -319,7 +319,7 @@ public final class ConfChangeCoordinator {
      * @throws ChangeFailedException if nobody took over within an election timeout
      */
     public void handOver(RegionPeer region) {
-        transfer(region, () -> region.group().handOverLeadership());
+        transfer(region, () -> region.group().transferLeadership());
     }
 
     /**

@@ -289,7 +289,7 @@ public final class PeerRegistry {
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);
         peer.started(group, () -> soon("region-removal", () -> removed(peer)));
-        group.listen(
+        group.addListener(
                 new GroupListener() {
                     @Override
                     public void stateChanged(GroupState state) {

@@ -182,7 +182,7 @@ public final class RegionPeer implements RegionStateMachine.Description {
      */
     public CompletableFuture<Long> readIndex(Consistency consistency) {
         RaftGroup<ApplyResult> running = group;
-        if (running != null && running.isCurrent()) {
+        if (running != null && running.canReadLocally()) {
             return CompletableFuture.completedFuture(engine.appliedIndex(id));
         }
         return switch (consistency) {

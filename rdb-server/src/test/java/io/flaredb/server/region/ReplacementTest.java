@@ -43,7 +43,7 @@ class ReplacementTest {
         stores.stop(LOST);
         stores.awaitSettled()
                 .group()
-                .listen(
+                .addListener(
                         new GroupListener() {
                             @Override
                             public void stateChanged(GroupState state) {}

@@ -54,10 +54,10 @@ public final class Disruptor<T> {
         return queue;
     }
 
-    /** Drains and stops the queue; see {@link RingBuffer#end}. */
+    /** Drains and stops the queue; see {@link RingBuffer#drainAndStop}. */
     public void shutdown() {
         if (queue != null) {
-            queue.end();
+            queue.drainAndStop();
         }
     }
 }

@@ -79,12 +79,12 @@ public final class RingBuffer<E> implements GroupQueue {
     }
 
     @Override
-    public boolean isOfLog() {
+    public boolean isLogQueue() {
         return logQueue;
     }
 
     @Override
-    public boolean writesOnce() {
+    public boolean hasSingleLogWrite() {
         return logQueue && count.get() == 1;
     }
 
@@ -135,7 +135,7 @@ public final class RingBuffer<E> implements GroupQueue {
      * Waits until all published events have been processed, then stops the queue. Later events are
      * never processed. A handler must not call this method.
      */
-    public void end() {
+    public void drainAndStop() {
         while (scheduled.get() || count.get() > 0) {
             LockSupport.parkNanos(this, DRAIN_POLL_NANOS);
         }

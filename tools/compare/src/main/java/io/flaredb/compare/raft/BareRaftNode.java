@@ -92,7 +92,7 @@ final class BareRaftNode {
 
     private static void awaitLeadership(RaftGroup<Long> group) throws Exception {
         CompletableFuture<Boolean> elected = new CompletableFuture<>();
-        group.listen(state -> {
+        group.addListener(state -> {
             if (state.role() == GroupState.Role.LEADER) {
                 elected.complete(true);
             }

@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** Tests the InstallSnapshot RPC, whose response may take hours. */
 @Timeout(60)
-class InstallRequestTest {
+class InstallSnapshotRpcTest {
     private static final InstallSnapshotRequest REQUEST =
             InstallSnapshotRequest.newBuilder()
                     .setGroupId("c1-r1")
@@ -104,7 +104,7 @@ class InstallRequestTest {
         NodeOptions options =
                 new TransportOptions(connections, VOTE_GUARD, new AtomicInteger(), () -> 0);
         connections
-                .to(2)
+                .get(2)
                 .call(
                         FrameType.FRAME_TYPE_INSTALL_SNAPSHOT,
                         REQUEST,

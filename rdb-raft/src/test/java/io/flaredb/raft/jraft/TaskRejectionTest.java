@@ -24,7 +24,7 @@ import org.junit.jupiter.api.parallel.Isolated;
  */
 @Isolated(
         "the rejection is reported to every store in the process and to every" + " Awaitility wait")
-class RejectionTest {
+class TaskRejectionTest {
     @TempDir Path dir;
 
     /** A pool that rejects all tasks while {@code rejecting} is set. */
@@ -61,7 +61,8 @@ class RejectionTest {
         TestCluster cluster = new TestCluster(dir, 1_000_000);
         try (RejectingPool pool = new RejectingPool();
                 TestStore store = cluster.open(1)) {
-            JRaftExecutors.serve(PeerIdCodec.group(cluster.clusterId, TestCluster.REGION), pool);
+            JRaftExecutors.registerGroup(
+                    PeerIdCodec.groupId(cluster.clusterId, TestCluster.REGION), pool);
             RaftGroup<Long> group = store.start(TestCluster.REGION, 1, TestCluster.members(1));
             await().atMost(TestCluster.DEADLINE)
                     .until(() -> group.state().role() == GroupState.Role.LEADER);

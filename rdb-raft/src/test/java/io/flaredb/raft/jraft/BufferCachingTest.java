@@ -8,7 +8,7 @@ import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-class KeptBuffersTest {
+class BufferCachingTest {
     /** Runs in a separate JVM, because JRaft reads the setting once during class initialization. */
     @Test
     void doesNotCacheMessageBuffers() throws IOException {
@@ -19,7 +19,7 @@ class KeptBuffersTest {
                                                 .toString(),
                                         "-cp",
                                         System.getProperty("java.class.path"),
-                                        KeptBuffersTest.class.getName()))
+                                        BufferCachingTest.class.getName()))
                         .redirectError(ProcessBuilder.Redirect.INHERIT)
                         .start();
         try (var output = process.inputReader()) {

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Verifies that followers protect the leader's lease by rejecting vote requests. */
-class VotesTest {
+class VoteRequestTest {
     @TempDir Path dir;
     private TestCluster cluster;
 
@@ -33,7 +33,7 @@ class VotesTest {
     void start() {
         cluster = new TestCluster(dir, 1_000_000);
         cluster.startAll(TestCluster.REGION, 1, 2, 3);
-        cluster.keepLeader();
+        cluster.pinLeader();
         cluster.put("a", "1");
     }
 
@@ -62,7 +62,7 @@ class VotesTest {
         RaftPeer candidate = TestCluster.peer(voter.storeId() % 3 + 1);
         RequestVoteRequest request =
                 RequestVoteRequest.newBuilder()
-                        .setGroupId(PeerIdCodec.group(cluster.clusterId, TestCluster.REGION))
+                        .setGroupId(PeerIdCodec.groupId(cluster.clusterId, TestCluster.REGION))
                         .setPeerId(PeerIdCodec.of(voter).toString())
                         .setServerId(PeerIdCodec.of(candidate).toString())
                         .setTerm(leader.state().term() + 10)

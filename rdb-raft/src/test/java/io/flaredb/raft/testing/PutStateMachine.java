@@ -20,18 +20,18 @@ import org.jspecify.annotations.Nullable;
 /**
  * A state machine that applies entries of the form {@code key=value} and returns their log indexes.
  */
-public final class PutMachine implements StateMachine<Long> {
+public final class PutStateMachine implements StateMachine<Long> {
     private final RegionId region;
     private final StorageEngine engine;
-    volatile byte[] description = new byte[0];
-    public volatile List<RaftPeer> lastMembers = List.of();
-    public volatile boolean failsWhenInstalled;
+    volatile byte[] receivedMetadata = new byte[0];
+    public volatile List<RaftPeer> lastKnownPeers = List.of();
+    public volatile boolean failOnInstall;
     public volatile @Nullable Object lastDecoded; // of the last applied entry
 
     /** A test holds this lock to block {@link #apply}. */
-    public final Lock applying = new ReentrantLock();
+    public final Lock applyLock = new ReentrantLock();
 
-    public PutMachine(RegionId region, StorageEngine engine) {
+    public PutStateMachine(RegionId region, StorageEngine engine) {
         this.region = region;
         this.engine = engine;
     }
@@ -44,8 +44,8 @@ public final class PutMachine implements StateMachine<Long> {
     @SuppressWarnings("LockNotBeforeTry") // the lock is only a barrier
     public List<Long> apply(List<Entry> entries) {
         List<Long> indexes = new ArrayList<>();
-        applying.lock();
-        applying.unlock();
+        applyLock.lock();
+        applyLock.unlock();
         try (StorageBatch batch = engine.replicas().newBatch()) {
             for (Entry entry : entries) {
                 String[] parts = new String(entry.bytes(), UTF_8).split("=", 2);
@@ -75,20 +75,20 @@ public final class PutMachine implements StateMachine<Long> {
     }
 
     @Override
-    public byte[] describe() {
+    public byte[] snapshotMetadata() {
         return "metadata".getBytes(UTF_8);
     }
 
     @Override
-    public List<RaftPeer> lastMembers() {
-        return lastMembers;
+    public List<RaftPeer> lastKnownPeers() {
+        return lastKnownPeers;
     }
 
     @Override
-    public void installed(byte[] received) {
-        if (failsWhenInstalled) {
+    public void onSnapshotInstalled(byte[] received) {
+        if (failOnInstall) {
             throw new IllegalStateException("thrown by this test");
         }
-        description = received;
+        receivedMetadata = received;
     }
 }

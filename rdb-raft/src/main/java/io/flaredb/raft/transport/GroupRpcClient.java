@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The JRaft RPC client of one group. It uses the store's shared connections and never closes them.
  */
-final class GroupClient implements RpcClient {
+final class GroupRpcClient implements RpcClient {
     private volatile @Nullable TransportOptions options;
 
     @Override
@@ -85,9 +85,9 @@ final class GroupClient implements RpcClient {
         if (transport == null) {
             throw new RemotingException("the group has not started");
         }
-        StoreConnection store = transport.links().to(storeOf(endpoint));
+        StoreConnection store = transport.connections().get(storeOf(endpoint));
         if (request instanceof InstallSnapshotRequest install) {
-            install(store, install, callback, timeoutMillis, transport.installing());
+            install(store, install, callback, timeoutMillis, transport.compactionHolds());
         } else if (request instanceof AppendEntriesRequest entries
                 && !FrameTypes.isHeartbeat(entries)) {
             if (RemovalNotice.isPremature(entries)) {
@@ -97,11 +97,11 @@ final class GroupClient implements RpcClient {
             store.call(
                     FrameType.FRAME_TYPE_APPEND_ENTRIES,
                     entries,
-                    new AppendCallback(callback, transport.installing()),
+                    new AppendCallback(callback, transport.compactionHolds()),
                     timeoutMillis);
         } else {
             store.call(
-                    typeOf(request, transport.elections()),
+                    typeOf(request, transport.voteGuard()),
                     (Message) request,
                     callback,
                     timeoutMillis);
@@ -112,10 +112,10 @@ final class GroupClient implements RpcClient {
             throws RemotingException {
         if (request instanceof RequestVoteRequest vote) {
             if (!vote.getPreVote()
-                    && voteGuard.followsHandOver(vote.getGroupId(), vote.getTerm())) {
+                    && voteGuard.isTransferElection(vote.getGroupId(), vote.getTerm())) {
                 return FrameType.FRAME_TYPE_TRANSFER_VOTE;
             }
-            if (voteGuard.hasLeader(vote.getGroupId())) {
+            if (voteGuard.hasActiveLeader(vote.getGroupId())) {
                 throw new RemotingException(
                         "the vote request was not sent because the group has an active leader");
             }
