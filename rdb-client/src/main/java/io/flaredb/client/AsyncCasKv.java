@@ -2,32 +2,51 @@ package io.flaredb.client;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
-/** {@link CasKv} without blocking; futures behave as those of {@link AsyncRawKv}. */
+/** The non-blocking form of {@link CasKv}. Its futures behave like those of {@link AsyncRawKv}. */
 public interface AsyncCasKv {
-    /** See {@link CasKv#put}. */
+    /** Writes a key if it has the expected version. See {@link CasKv#put(Bytes, long, Bytes)}. */
     CompletableFuture<CasResult> put(Bytes key, long expectedVersion, Bytes value);
 
-    /** See {@link CasKv#get}. */
+    /**
+     * Writes a key unconditionally and returns its version. See {@link CasKv#put(Bytes, Bytes)}.
+     */
+    CompletableFuture<Long> put(Bytes key, Bytes value);
+
+    /** Reads the version and value of a key. See {@link CasKv#get}. */
     CompletableFuture<Optional<VersionedValue>> get(Bytes key);
 
-    /** See {@link CasKv#delete}. */
+    /** Deletes a key if it has the expected version. See {@link CasKv#delete}. */
     CompletableFuture<CasResult> delete(Bytes key, long expectedVersion);
 
-    /** See {@link CasKv#batch}. */
+    /** Deletes all keys in a range. See {@link CasKv#deleteRange}. */
+    CompletableFuture<Void> deleteRange(KeyRange range);
+
+    /** Atomically writes, deletes and checks keys of one region. See {@link CasKv#batch}. */
     CompletableFuture<CasBatchResult> batch(List<CasOperation> operations);
 
     /**
-     * See {@link CasKv#update}.
+     * Replaces the value of a key with the result of a function. See {@link CasKv#update}.
      *
      * @param change runs on the executor of {@link FlareDbOptions}
      */
     CompletableFuture<VersionedValue> update(Bytes key, Function<Optional<Bytes>, Bytes> change);
 
-    /** See {@link CasKv#scan(KeyRange, int)}. */
+    /** Reads the first entries of a range. See {@link AsyncRawKv#scan(KeyRange, int)}. */
     CompletableFuture<List<VersionedEntry>> scan(KeyRange range, int limit);
+
+    /** Reads the entries of a range. See {@link AsyncRawKv#scan(KeyRange, ScanOptions)}. */
+    CompletableFuture<List<VersionedEntry>> scan(KeyRange range, ScanOptions options);
+
+    /** Counts the keys in a range. See {@link CasKv#count}. */
+    CompletableFuture<Long> count(KeyRange range);
+
+    /** Reads several keys with their versions. See {@link CasKv#batchGet}. */
+    CompletableFuture<Map<Bytes, VersionedValue>> batchGet(Collection<Bytes> keys);
 }

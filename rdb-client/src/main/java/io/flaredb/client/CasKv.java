@@ -2,80 +2,124 @@ package io.flaredb.client;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.Function;
 
 /**
- * The versioned key space: a key is written only if it is at the version its writer expects. It
- * shares no keys with {@link RawKv}.
+ * The compare-and-swap (CAS) key space, in which every key has a version and a write can require a
+ * specific version. It is separate from the key space of {@link RawKv}.
  *
- * <p>Version 0 means absent. A version never repeats for a key, deletes and re-creates included.
- * Versions are unsigned: print them with {@link Long#toUnsignedString(long)}.
+ * <p>Version 0 means that the key does not exist. A key's version is never reused, even after the
+ * key is deleted and created again. Versions are unsigned 64-bit numbers; format them with {@link
+ * Long#toUnsignedString(long)}.
  *
- * <p>Durability, blocking, errors and interrupts are as in {@link RawKv}.
+ * <p>Size limits, consistency, timeouts, errors, retries, interrupts and thread safety are the same
+ * as in {@link RawKv}.
  */
 public interface CasKv {
     /**
-     * Writes a key if it is at the expected version.
+     * Sets the value of a key if the key has the expected version.
      *
-     * @param expectedVersion 0: the key must be absent
+     * @param expectedVersion the required version, or 0 if the key must not exist
+     * @return the new version, or a conflict with the current version and value
      */
     CasResult put(Bytes key, long expectedVersion, Bytes value);
 
-    /** Reads a key and its version; empty: there is no such key. */
+    /**
+     * Sets the value of a key regardless of its version, creating the key if necessary. The version
+     * advances exactly once, however often the request is retried.
+     *
+     * @return the new version: the previous version plus 1 or, for a new key, a version greater
+     *     than any that the key has had
+     * @throws OutcomeUnknownException if the outcome is unknown; {@code resolve()} then returns
+     *     {@link WriteOutcome.Swap} with the new version, or {@link WriteOutcome.NotApplied}
+     */
+    long put(Bytes key, Bytes value);
+
+    /** Returns the version and value of a key, or an empty result if the key does not exist. */
     Optional<VersionedValue> get(Bytes key);
 
     /**
-     * Removes a key if it is at the expected version.
+     * Deletes a key if it has the expected version.
      *
-     * @param expectedVersion 0 matches an absent key, which stays absent
+     * @param expectedVersion the required version; 0 matches a key that does not exist, and changes
+     *     nothing
+     * @return version 0 on success, or a conflict with the current version and value
      */
     CasResult delete(Bytes key, long expectedVersion);
 
     /**
-     * Swaps, deletes and checks several keys of one region at one moment: if every key is at its
-     * expected version all is done, else nothing.
+     * Deletes all keys in a range regardless of their versions, with the guarantees and errors of
+     * {@link RawKv#deleteRange}. A key that is created again gets a version greater than any that
+     * it had before.
+     */
+    void deleteRange(KeyRange range);
+
+    /**
+     * Atomically writes, deletes and checks several keys of one region. If any key does not have
+     * its expected version, nothing changes.
      *
-     * <p>Regions are cut by the cluster, so only keys that surely share one can be in a batch:
-     * {@link Cluster#regions} shows where the cuts are. On one region, or embedded in a folder of
-     * its own, that is all keys.
+     * <p>{@link Cluster#regions} returns the region boundaries. In a cluster with one region, and
+     * in an embedded store that created its own data directory, all keys are in the same region.
      *
-     * @param operations 1 to 1,000 on distinct keys, with at most 16 MiB of keys and values
-     * @throws InvalidRequestException if a limit is broken, or keys are of several regions
+     * @param operations 1 to 1,000 operations on distinct keys, with at most 16 MiB of keys and
+     *     values
+     * @throws InvalidRequestException if the batch exceeds a limit or spans regions
      */
     CasBatchResult batch(List<CasOperation> operations);
 
     /**
-     * Replaces a key's value with what a function makes of it: reads, swaps, and does both again
-     * with backoff while others are faster, all within one timeout. Updates of one key by one
-     * client follow each other, unless one takes longer than 100 ms.
+     * Replaces the value of a key with the result of a function. Reads the key, applies the
+     * function and writes with compare-and-swap. After a conflict it backs off and starts again,
+     * all within one timeout. A client runs its updates of one key in sequence, unless one takes
+     * longer than 100 ms.
      *
-     * @param change gets the current value, empty if the key is absent, and returns the new one;
-     *     runs once for each attempt, so it should have no side effects. What it throws is thrown
-     *     here, and the key stays as it is; an {@link OutcomeUnknownException}, of a write of its
-     *     own, as the cause of an {@link UnavailableException}.
-     * @return what was written
-     * @throws OutcomeUnknownException if the fate of the last swap is not known when the timeout is
-     *     over; its {@code resolve()} says how that swap ended, and swaps nothing further
+     * @param change receives the current value, or an empty one if the key does not exist, and
+     *     returns the new value. It runs once per attempt, so it should have no side effects. If it
+     *     throws, the key is unchanged and this method throws the same exception. An {@link
+     *     OutcomeUnknownException} from the function's own write is wrapped in an {@link
+     *     UnavailableException}.
+     * @return the version and value that were written
+     * @throws OutcomeUnknownException if the outcome of the last compare-and-swap is unknown;
+     *     {@code resolve()} returns that outcome and makes no further attempt
      */
     VersionedValue update(Bytes key, Function<Optional<Bytes>, Bytes> change);
 
-    /** As {@link RawKv#scan(KeyRange, int)}. */
+    /** Reads the first entries of a range into memory. See {@link RawKv#scan(KeyRange, int)}. */
     List<VersionedEntry> scan(KeyRange range, int limit);
 
-    /** As {@link RawKv#scan(KeyRange)}. */
-    Iterable<VersionedEntry> scan(KeyRange range);
-
-    /** As {@link RawKv#iterate}. */
-    Iterable<VersionedEntry> iterate(KeyRange range, long limit);
+    /** Calls {@link #scan(KeyRange, ScanOptions)} with {@link ScanOptions#DEFAULT}. */
+    default Iterable<VersionedEntry> scan(KeyRange range) {
+        return scan(range, ScanOptions.DEFAULT);
+    }
 
     /**
-     * The same key space with reads that any replica may answer, see {@link RawKv#stale}. A version
-     * read so may be outdated; to swap on it is safe, and ends in a conflict then.
+     * Returns the entries of a range, reading them page by page during iteration. A keys-only scan
+     * includes the versions. See {@link RawKv#scan(KeyRange, ScanOptions)}.
+     */
+    Iterable<VersionedEntry> scan(KeyRange range, ScanOptions options);
+
+    /** Counts the keys in a range. See {@link RawKv#count}. */
+    long count(KeyRange range);
+
+    /**
+     * Reads several keys with their versions. The limits and guarantees of {@link RawKv#batchGet}
+     * apply.
+     *
+     * @return the keys that exist with their versions and values, in the order of {@code keys}
+     */
+    Map<Bytes, VersionedValue> batchGet(Collection<Bytes> keys);
+
+    /**
+     * Returns a view of this key space whose reads are spread over all replicas. See {@link
+     * RawKv#stale}. It is safe to write with a version from a stale read: an outdated version
+     * causes a conflict.
      */
     CasKv stale();
 
-    /** The same operations without blocking. */
+    /** Returns the non-blocking form of this interface. */
     AsyncCasKv async();
 }

@@ -8,83 +8,115 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * The raw key space: the last writer wins. It shares no keys with {@link CasKv}.
+ * The raw key space, in which the last write to a key wins. It is separate from the key space of
+ * {@link CasKv}. Keys are 1 byte to 4 KiB long and are ordered as unsigned bytes; values are at
+ * most 4 MiB. Instances are thread-safe.
  *
- * <p>A write is durable when its method returns; reads are linearizable. Methods block until they
- * are done, or the timeout of {@link FlareDbOptions} has passed, and throw a {@link
- * FlareDbException}. Blocking reads of an embedded store run on the calling thread, and while its
- * disk hangs they take as long as that; those of {@link #async()} end in time.
+ * <p><b>Consistency.</b> A write is durable when its method returns. Reads are linearizable, except
+ * those of {@link #stale()}.
  *
- * <p>Over the network each write has a number, by which the cluster tells a repeat of it from a new
- * one. Until the timeout the client repeats a write whose answer was lost; it happens at most once
- * all the same. If there is no answer by then, and the write may have been sent, its method throws
- * {@link OutcomeUnknownException}, which can be asked later what became of it.
+ * <p><b>Timeouts and errors.</b> A method blocks until it completes or the timeout of {@link
+ * FlareDbOptions} expires, and reports failure with a {@link FlareDbException}. An argument that
+ * exceeds a limit causes {@link InvalidRequestException}. Blocking reads of an embedded store run
+ * on the calling thread, so they can exceed the timeout while the disk is stalled; the reads of
+ * {@link #async()} cannot.
  *
- * <p>If the calling thread is interrupted, before the call or while it waits, a read throws {@link
- * UnavailableException}; a write throws {@link OutcomeUnknownException}, unless its answer is there
- * already. The interrupt flag stays set.
+ * <p><b>Retries.</b> Writes are idempotent: the client retries with the same request ID until the
+ * timeout, and the cluster applies each request at most once. If a write may have been sent but no
+ * response arrives in time, the method throws {@link OutcomeUnknownException}, which can resolve
+ * the outcome later.
+ *
+ * <p><b>Interrupts.</b> If the calling thread is interrupted before or during a call, a read throws
+ * {@link UnavailableException}. A write throws {@link OutcomeUnknownException} unless it has
+ * already completed. The interrupt flag remains set.
  */
 public interface RawKv {
-    /** Writes a key. */
+    /** Sets the value of a key. */
     void put(Bytes key, Bytes value);
 
-    /** Reads a key; empty: there is no such key. */
+    /** Returns the value of a key, or an empty result if the key does not exist. */
     Optional<Bytes> get(Bytes key);
 
-    /** Removes a key, whether or not it exists. */
+    /** Deletes a key. Deleting a key that does not exist succeeds. */
     void delete(Bytes key);
 
     /**
-     * Reads the first keys of a range, in key order, all into memory.
+     * Deletes all keys in a range. Use {@link KeyRange#startingWith} to delete a prefix. An empty
+     * or inverted range deletes nothing; {@link KeyRange#ALL} deletes every raw key.
      *
-     * <p>A scan that needs more than one request (more than 10,000 entries or a few MiB, or more
-     * than one region) sees each part at its own point in time.
+     * <p>The deletion is atomic within each region, but not across regions. Each region applies its
+     * part at most once, so a retry never deletes a key that was written after that part was
+     * applied. One timeout covers all regions.
      *
-     * @param limit most entries to return, 0 or more
+     * @throws OutcomeUnknownException if the outcome is unknown or only some regions applied their
+     *     part; {@code resolve()} then returns {@link WriteOutcome.Written}, {@link
+     *     WriteOutcome.PartiallyDeleted} or {@link WriteOutcome.NotApplied}
+     */
+    void deleteRange(KeyRange range);
+
+    /**
+     * Reads the first entries of a range into memory, in ascending key order, within one timeout.
+     *
+     * <p>The scan reads several pages if it spans regions or exceeds 10,000 entries or about 4 MiB.
+     * Each page is a consistent snapshot, but different pages are read at different times.
+     *
+     * @param limit the maximum number of entries to return; 0 or more
+     * @return an unmodifiable list
      */
     List<KeyValue> scan(KeyRange range, int limit);
 
-    /**
-     * All entries of a range in key order, read page by page while they are iterated over. Each
-     * page sees its own point in time and has the whole timeout to itself. The result may be
-     * iterated over again, which reads again.
-     */
-    Iterable<KeyValue> scan(KeyRange range);
+    /** Calls {@link #scan(KeyRange, ScanOptions)} with {@link ScanOptions#DEFAULT}. */
+    default Iterable<KeyValue> scan(KeyRange range) {
+        return scan(range, ScanOptions.DEFAULT);
+    }
 
     /**
-     * As {@link #scan(KeyRange)}, but for the first entries only: no page is larger than what is
-     * wanted yet.
+     * Returns the entries of a range, reading them page by page during iteration.
      *
-     * @param limit most entries to return, 0 or more
+     * <p>Each page is a consistent snapshot and has its own timeout. A page is never larger than
+     * the remaining limit. Each iterator starts a new scan, is not thread-safe, and throws {@link
+     * FlareDbException} if it cannot read a page.
      */
-    Iterable<KeyValue> iterate(KeyRange range, long limit);
+    Iterable<KeyValue> scan(KeyRange range, ScanOptions options);
 
     /**
-     * Reads several keys; those that do not exist are missing from the answer, which is in the
-     * order asked. Keys of one region that fit one response are read at one point in time.
+     * Counts the keys in a range without transferring them. An empty or inverted range has none.
      *
-     * @param keys at most 10,000, and at most 16 MiB together
+     * <p>The cost is proportional to the number of keys. Large ranges are counted page by page;
+     * each page is a consistent snapshot and has its own timeout. The result is exact unless keys
+     * in the range are created or deleted concurrently.
+     */
+    long count(KeyRange range);
+
+    /**
+     * Reads several keys. Keys that are in the same region and fit in one response (about 4 MiB)
+     * are read from one consistent snapshot.
+     *
+     * @param keys at most 10,000 distinct keys with a total size of at most 16 MiB
+     * @return the keys that exist and their values, in the order of {@code keys}
      */
     Map<Bytes, Bytes> batchGet(Collection<Bytes> keys);
 
     /**
-     * Writes several keys. Atomic within a region: of the entries in one region either all or none
-     * are written. Entries in different regions are written apart, and if some were written and
-     * others not this throws {@link OutcomeUnknownException}, whose {@code resolve()} tells which.
+     * Writes several keys. The write is atomic within each region, but not across regions.
      *
-     * @param entries at most 10,000, and at most 16 MiB of keys and values
+     * @param entries at most 10,000 entries with at most 16 MiB of keys and values
+     * @throws OutcomeUnknownException if the outcome is unknown or only some regions applied their
+     *     part; {@code resolve()} then returns {@link WriteOutcome.Written}, {@link
+     *     WriteOutcome.PartiallyWritten} or {@link WriteOutcome.NotApplied}
      */
     void batchPut(Map<Bytes, Bytes> entries);
 
     /**
-     * The same key space with reads that any replica may answer, spread over the replicas: they
-     * take load off the leader, and go on while a region has no leader. Given up for that is
-     * freshness: an answer was true once, how long ago is not known; it may miss a write that this
-     * very client has done, and an answer may be older than the one before. Each answer is from one
-     * replica at one moment. Writes are as ever.
+     * Returns a view of this key space whose reads are spread over all replicas. Stale reads reduce
+     * the load on the leader and continue to work while a region has no leader.
+     *
+     * <p>Each response is a consistent snapshot of one replica, but its age is not bounded. A read
+     * may miss this client's own writes and may return older data than the previous read. Writes
+     * through the view are not affected.
      */
     RawKv stale();
 
-    /** The same operations without blocking. */
+    /** Returns the non-blocking form of this interface. */
     AsyncRawKv async();
 }

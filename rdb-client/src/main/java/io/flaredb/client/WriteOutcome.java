@@ -1,43 +1,45 @@
 package io.flaredb.client;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import java.util.List;
 import java.util.Optional;
 
 /**
- * What became of a write whose outcome was unknown, see {@link OutcomeUnknownException#resolve}.
- * Each of them is final.
+ * The final outcome of a write that failed with {@link OutcomeUnknownException}, as returned by
+ * {@link OutcomeUnknownException#resolve}.
  */
 public sealed interface WriteOutcome {
-    /** The raw put, delete or batch has happened. */
+    /** The raw put, raw delete, batch put or range delete was applied completely. */
     record Written() implements WriteOutcome {}
 
     /**
-     * The compare-and-swap or compare-and-delete was decided.
+     * The region executed the CAS put or delete. An unconditional put always has a {@link
+     * CasResult.Swapped} result.
      *
-     * @param result its answer. Of a conflict only the version is remembered: its value is empty
-     *     here even if the key existed.
+     * @param result the result of the write. Regions retain only the version of a conflict, so its
+     *     value is empty even if the key existed.
      */
     record Swap(CasResult result) implements WriteOutcome {
         public Swap {
-            if (result instanceof CasResult.Conflict conflict) { // an embedded store may know it
+            if (result instanceof CasResult.Conflict conflict) { // an embedded store has the value
                 result = new CasResult.Conflict(conflict.currentVersion(), Optional.empty());
             }
         }
     }
 
     /**
-     * The batch of compare-and-swaps was decided.
+     * The region executed the CAS batch.
      *
-     * @param result its answer
+     * @param result the result of the batch
      */
     record Batch(CasBatchResult result) implements WriteOutcome {}
 
     /**
-     * A raw batch over several regions was written in some of them and will never be in the others.
+     * A batch put was applied in some of its regions and will never be applied in the others.
      *
-     * @param written keys that were written
-     * @param notWritten keys that were not, and will not be
+     * @param written the keys that were written
+     * @param notWritten the keys that were not written and never will be
      */
     record PartiallyWritten(List<Bytes> written, List<Bytes> notWritten) implements WriteOutcome {
         public PartiallyWritten {
@@ -46,6 +48,21 @@ public sealed interface WriteOutcome {
         }
     }
 
-    /** The write has not happened and never will: it may be done again. */
+    /**
+     * A range delete was applied in some of its regions and will never be applied in the others.
+     * Both lists are in key order and have one range per region.
+     *
+     * @param deleted the parts of the range that were deleted
+     * @param notDeleted the parts of the range that were not deleted and never will be
+     */
+    record PartiallyDeleted(List<KeyRange> deleted, List<KeyRange> notDeleted)
+            implements WriteOutcome {
+        public PartiallyDeleted {
+            deleted = List.copyOf(deleted);
+            notDeleted = List.copyOf(notDeleted);
+        }
+    }
+
+    /** The write was not applied and never will be. It is safe to issue it again. */
     record NotApplied() implements WriteOutcome {}
 }

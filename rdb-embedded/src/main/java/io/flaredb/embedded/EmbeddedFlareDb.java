@@ -99,7 +99,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             requireAllHere(dataDir, node);
             node.start();
             awaitStart(dataDir, node, fatal);
-            return new EmbeddedBackend(new EmbeddedStore(driver, node, fatal, timer));
+            return new EmbeddedBackend(driver, node, fatal, timer);
         } catch (RuntimeException | Error e) {
             node.close();
             throw e;
@@ -128,7 +128,10 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
         }
     }
 
-    /** Reads go straight to the records: every key must be here, and on no other store. */
+    /**
+     * Checks that this store has the only replica of every key, because it cannot reach other
+     * stores.
+     */
     private static void requireAllHere(Path dataDir, StoreNode node) {
         Bytes covered = Bytes.EMPTY; // all keys below it are here
         for (Region region : regionsByKey(node)) {

@@ -1,9 +1,9 @@
 /**
- * A placement driver and a store inside the caller's process, behind the client's API.
+ * Runs a placement driver and a store inside the application's process, behind the client API.
  *
- * <p>Both run as they do behind gRPC, with the same data folders, only without a network between
- * them. Writes are decided on the apply thread of their region; reads run on the store's read
- * threads, or on the caller's own thread where the caller waits anyway.
+ * <p>Both use the same code and data directories as the servers, without gRPC. Key-value requests
+ * go to the store's {@link io.flaredb.server.request.KvHandler}. Writes complete on the store's
+ * apply threads. Reads run on its read threads or, for the blocking API, on the calling thread.
  */
 @NullMarked
 package io.flaredb.embedded;

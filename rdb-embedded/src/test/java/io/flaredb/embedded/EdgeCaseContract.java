@@ -71,6 +71,11 @@ abstract class EdgeCaseContract extends FlareDbContract {
                         "cas put",
                         () -> cas.put(key, 0, VALUE),
                         () -> cas.async().put(key, 0, VALUE)),
+                new Call(
+                        "unconditional put",
+                        () -> cas.put(key, VALUE),
+                        () -> cas.async().put(key, VALUE)),
+                new Call("cas batchGet", () -> cas.batchGet(one), () -> cas.async().batchGet(one)),
                 new Call("cas delete", () -> cas.delete(key, 0), () -> cas.async().delete(key, 0)),
                 new Call(
                         "update",
@@ -100,6 +105,10 @@ abstract class EdgeCaseContract extends FlareDbContract {
                         () -> cas.put(KEY, 0, value),
                         () -> cas.async().put(KEY, 0, value)),
                 new Call(
+                        "unconditional put",
+                        () -> cas.put(KEY, value),
+                        () -> cas.async().put(KEY, value)),
+                new Call(
                         "update",
                         () -> cas.update(KEY, old -> value),
                         () -> cas.async().update(KEY, old -> value)),
@@ -122,6 +131,30 @@ abstract class EdgeCaseContract extends FlareDbContract {
         return List.of(
                 new Call("iterator", () -> readAll(db().raw().scan(range))),
                 new Call("cas iterator", () -> readAll(db().cas().scan(range))));
+    }
+
+    List<Call> counts(KeyRange range) {
+        return List.of(
+                new Call(
+                        "count",
+                        () -> db().raw().count(range),
+                        () -> db().raw().async().count(range)),
+                new Call(
+                        "cas count",
+                        () -> db().cas().count(range),
+                        () -> db().cas().async().count(range)));
+    }
+
+    List<Call> rangeDeletes(KeyRange range) {
+        return List.of(
+                new Call(
+                        "deleteRange",
+                        () -> db().raw().deleteRange(range),
+                        () -> db().raw().async().deleteRange(range)),
+                new Call(
+                        "cas deleteRange",
+                        () -> db().cas().deleteRange(range),
+                        () -> db().cas().async().deleteRange(range)));
     }
 
     static void readAll(Iterable<?> entries) {
@@ -196,6 +229,8 @@ abstract class EdgeCaseContract extends FlareDbContract {
         fails(onKey(null), NullPointerException.class, null);
         fails(onValue(null), NullPointerException.class, null);
         fails(scans(null, 1), NullPointerException.class, null);
+        fails(counts(null), NullPointerException.class, null);
+        fails(rangeDeletes(null), NullPointerException.class, null);
         fails(
                 List.of(
                         new Call(
@@ -231,7 +266,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
         fails(
                 scans(KeyRange.ALL, -1),
                 InvalidRequestException.class,
-                "limit is -1: allowed are 0 and more");
+                "limit is -1; it must not be negative");
         assertThat(db().raw().scan(KeyRange.ALL, 0)).isEmpty();
         assertThat(db().cas().scan(KeyRange.ALL, 0)).isEmpty();
         assertThat(db().raw().scan(KeyRange.ALL, Integer.MAX_VALUE)).hasSize(1);
@@ -276,6 +311,8 @@ abstract class EdgeCaseContract extends FlareDbContract {
         fails(lazyScans(from), InvalidRequestException.class, start);
         fails(scans(to, 1), InvalidRequestException.class, end);
         fails(lazyScans(to), InvalidRequestException.class, end);
+        fails(counts(from), InvalidRequestException.class, start);
+        fails(rangeDeletes(to), InvalidRequestException.class, end);
     }
 
     @Test

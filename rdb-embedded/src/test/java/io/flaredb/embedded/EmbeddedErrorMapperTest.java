@@ -9,90 +9,98 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.retry.RetryableException;
+import io.flaredb.proto.kv.RegionError;
 import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.request.RequestFailure;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import org.junit.jupiter.api.Test;
 
-/** What the store's failures become for the caller of the API. */
 class EmbeddedErrorMapperTest {
     @Test
-    void repeatsWhatABusyStoreTurnedAway() {
-        var busy = RegionErrors.serverIsBusy(Duration.ofMillis(20));
+    void retriesWhenStoreIsBusy() {
+        RegionError busy = RegionErrors.serverIsBusy(Duration.ofMillis(20)).error();
 
-        assertThat(ofWrite(new CompletionException(busy)))
+        assertThat(EmbeddedErrorMapper.ofRegionError(busy))
                 .isInstanceOfSatisfying(
                         RetryableException.class,
                         failure ->
                                 assertThat(failure.pauseNanos())
                                         .isEqualTo(TimeUnit.MILLISECONDS.toNanos(20)));
-        assertThat(EmbeddedErrorMapper.ofRead(busy)).isInstanceOf(RetryableException.class);
     }
 
     @Test
-    void saysWhyTheStoreDoesNotWrite() {
-        assertThat(ofWrite(RegionErrors.storeNotWritable("disk full")))
+    void reportsWhyStoreIsNotWritable() {
+        assertThat(
+                        EmbeddedErrorMapper.ofRegionError(
+                                RegionErrors.storeNotWritable("disk full").error()))
                 .isInstanceOf(RequestRejectedException.class)
-                .hasMessage("the embedded store refuses writes: disk full");
+                .hasMessage("the embedded store rejects writes: disk full");
     }
 
     @Test
-    void doesNotGuessTheFateOfAWriteThatFailed() {
-        assertThat(ofWrite(new IllegalStateException("lightning")))
+    void rejectsKeyWithoutRegion() {
+        assertThat(EmbeddedErrorMapper.ofRegionError(RegionErrors.regionNotFound(0).error()))
+                .isInstanceOf(RequestRejectedException.class)
+                .hasMessage("the embedded store has no region for the key");
+    }
+
+    @Test
+    void reportsFailedWriteAsUnresolvableUnknownOutcome() {
+        RuntimeException failure =
+                EmbeddedErrorMapper.ofWrite(
+                        new RequestFailure(RequestFailure.Code.INTERNAL, "lightning", null));
+
+        assertThat(failure)
                 .isInstanceOf(OutcomeUnknownException.class)
                 .hasMessageContaining("lightning");
-        assertThat(ofWrite(new TimeoutException()))
-                .isInstanceOf(OutcomeUnknownException.class)
-                .hasMessageContaining("has not answered");
-    }
-
-    @Test
-    void asksOnlyWhereAWriteIsStillUnderWay() {
-        assertThat(((OutcomeUnknownException) ofWrite(new TimeoutException())).resolve())
-                .isEqualTo(new WriteOutcome.Written());
-        OutcomeUnknownException failed =
-                (OutcomeUnknownException) ofWrite(new IllegalStateException("lightning"));
-        assertThatThrownBy(failed::resolve)
+        assertThatThrownBy(((OutcomeUnknownException) failure)::resolve)
                 .isInstanceOf(OutcomeUnknownException.class)
                 .hasMessageStartingWith("the outcome cannot be resolved")
                 .hasMessageContaining("lightning");
     }
 
-    /** It is still under way, and will have been done. */
-    private static RuntimeException ofWrite(Throwable failure) {
-        return EmbeddedErrorMapper.ofWrite(
-                failure, () -> CompletableFuture.completedFuture(new WriteOutcome.Written()));
+    @Test
+    void resolvesTimedOutWriteByWaitingForIt() {
+        OutcomeUnknownException timedOut =
+                EmbeddedErrorMapper.writeTimedOut(
+                        () -> CompletableFuture.completedFuture(new WriteOutcome.Written()));
+
+        assertThat(timedOut).hasMessageContaining("has not responded");
+        assertThat(timedOut.resolve()).isEqualTo(new WriteOutcome.Written());
     }
 
     @Test
-    void refusesAKeyThatItDoesNotHold() {
-        assertThat(EmbeddedErrorMapper.ofRead(RegionErrors.regionNotFound(0)))
-                .isInstanceOf(RequestRejectedException.class)
-                .hasMessage("the embedded store does not hold the key");
+    void retriesTimedOutRead() {
+        assertThat(EmbeddedErrorMapper.readTimedOut()).isInstanceOf(RetryableException.class);
     }
 
     @Test
-    void readsAgainAfterAPause() {
-        assertThat(EmbeddedErrorMapper.ofRead(new TimeoutException()))
-                .isInstanceOf(RetryableException.class);
-    }
+    void reportsInvalidRequest() {
+        RequestFailure invalid = RequestFailure.of(new IllegalArgumentException("odd"));
 
-    @Test
-    void passesOnWhatTheStoreFoundInvalid() {
-        assertThat(ofWrite(new IllegalArgumentException("odd")))
+        assertThat(EmbeddedErrorMapper.ofWrite(invalid))
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessage("odd");
-        assertThat(EmbeddedErrorMapper.ofRead(new IllegalArgumentException("odd")))
-                .isInstanceOf(InvalidRequestException.class);
+        assertThat(EmbeddedErrorMapper.ofRead(invalid)).isInstanceOf(InvalidRequestException.class);
     }
 
     @Test
-    void stopsAtAFatalFailure() {
+    void reportsDeniedWriteAsDefiniteRejection() {
+        RequestFailure denied =
+                new RequestFailure(RequestFailure.Code.PERMISSION_DENIED, "denied", null);
+
+        assertThat(EmbeddedErrorMapper.ofWrite(denied))
+                .isInstanceOf(RequestRejectedException.class)
+                .hasMessage("denied");
+    }
+
+    @Test
+    void reportsFirstFatalError() {
         FatalErrorLatch fatal = new FatalErrorLatch();
         fatal.check();
+
         fatal.accept(new IllegalStateException("first"));
         fatal.accept(new IllegalStateException("second"));
 

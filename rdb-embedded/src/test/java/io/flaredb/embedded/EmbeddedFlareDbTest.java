@@ -172,8 +172,8 @@ class EmbeddedFlareDbTest {
                                                     CasOperation.delete(Bytes.utf8("i"), 0))))
                     .isInstanceOf(InvalidRequestException.class)
                     .hasMessageMatching(
-                            "batch has keys of several regions: key \"a\" is in region \\d+, key"
-                                    + " \"i\" in region \\d+: allowed are keys of one region");
+                            "batch spans regions: key \"a\" is in region \\d+, key"
+                                    + " \"i\" in region \\d+; all keys must be in one region");
         }
     }
 

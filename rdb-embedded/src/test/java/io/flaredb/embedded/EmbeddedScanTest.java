@@ -30,7 +30,7 @@ class EmbeddedScanTest {
         try (FlareDb db = FlareDb.openEmbedded(dir, VERY_IMPATIENT)) {
             assertThatThrownBy(() -> db.raw().scan(KeyRange.ALL, 10))
                     .isInstanceOf(UnavailableException.class)
-                    .hasMessage("the embedded store has not answered (gave up after 1 ms)");
+                    .hasMessage("the embedded store has not responded (gave up after 1 ms)");
         }
     }
 }

@@ -126,6 +126,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
         List<Call> reads = new ArrayList<>(questions());
         reads.addAll(scans(KeyRange.ALL, 10));
         reads.addAll(lazyScans(KeyRange.ALL));
+        reads.addAll(counts(KeyRange.ALL));
         reads.add(new Call("get", () -> db().raw().get(KEY)));
         reads.add(new Call("stale get", () -> db().raw().stale().get(KEY)));
         reads.add(new Call("cas get", () -> db().cas().get(KEY)));
@@ -158,6 +159,14 @@ abstract class LifecycleContract extends EdgeCaseContract {
         settles(() -> db().raw().delete(KEY), new WriteOutcome.Written());
         settles(() -> db().cas().delete(KEY, 1), new WriteOutcome.Swap(new CasResult.Swapped(0)));
         assertThat(db().raw().get(KEY)).isEmpty();
+        assertThat(db().cas().get(KEY)).isEmpty();
+    }
+
+    @Test
+    void resolvesInterruptedUnconditionalPutAndRangeDelete() {
+        settles(() -> db().cas().put(KEY, VALUE), new WriteOutcome.Swap(new CasResult.Swapped(1)));
+        assertThat(db().cas().get(KEY)).contains(new VersionedValue(1, VALUE));
+        settles(() -> db().cas().deleteRange(KeyRange.ALL), new WriteOutcome.Written());
         assertThat(db().cas().get(KEY)).isEmpty();
     }
 
@@ -249,6 +258,8 @@ abstract class LifecycleContract extends EdgeCaseContract {
         all.addAll(scans(KeyRange.ALL, 1));
         all.addAll(scans(KeyRange.ALL, 0));
         all.addAll(lazyScans(KeyRange.ALL));
+        all.addAll(counts(KeyRange.ALL));
+        all.addAll(rangeDeletes(KeyRange.ALL));
         all.addAll(questions());
         all.add(new Call("rest of an iteration", () -> begun.forEachRemaining(e -> {})));
         fails(all, RequestRejectedException.class, "this client is closed");

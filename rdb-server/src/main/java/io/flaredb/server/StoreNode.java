@@ -3,11 +3,6 @@ package io.flaredb.server;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.apply.ApplyResult;
-import io.flaredb.kv.command.Command;
-import io.flaredb.kv.command.CommandResult;
-import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
@@ -34,7 +29,6 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.UUID;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
@@ -271,24 +265,6 @@ public final class StoreNode implements AutoCloseable {
      */
     public RegionPeer regionOf(Bytes key) {
         return member().regions().ofKey(key);
-    }
-
-    /** Proposes a command without validation or authorization. The region must contain its keys. */
-    public CompletableFuture<CommandResult> propose(RegionPeer region, Command command) {
-        return writeAdmission.propose(
-                region,
-                new RaftCommand.Write(command),
-                WriteAdmission.UNBATCHED,
-                applied ->
-                        switch (applied) {
-                            case ApplyResult.Completed(
-                                            DedupResult.Applied(CommandResult outcome)) ->
-                                    outcome;
-                            case ApplyResult.Rejected(String why) ->
-                                    throw new IllegalArgumentException(why);
-                            default ->
-                                    throw new IllegalStateException("unexpected result " + applied);
-                        });
     }
 
     private @Nullable PeerRegistry peersIfJoined() {

@@ -11,6 +11,7 @@ import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedValue;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
@@ -129,7 +130,10 @@ public final class CasCommand extends CommandGroup {
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             output.entries(
-                    stale.cas(db).iterate(range.range(options), range.limit()),
+                    stale.cas(db)
+                            .scan(
+                                    range.range(options),
+                                    ScanOptions.DEFAULT.withLimit(range.limit())),
                     entry ->
                             output.encoded(entry.key())
                                     + '\t'

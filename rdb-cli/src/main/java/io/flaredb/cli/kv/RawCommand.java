@@ -8,6 +8,7 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.KeyValue;
+import io.flaredb.client.ScanOptions;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -112,7 +113,12 @@ public final class RawCommand extends CommandGroup {
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            return entries(stale.raw(db).iterate(range.range(options), range.limit()), output);
+            return entries(
+                    stale.raw(db)
+                            .scan(
+                                    range.range(options),
+                                    ScanOptions.DEFAULT.withLimit(range.limit())),
+                    output);
         }
     }
 

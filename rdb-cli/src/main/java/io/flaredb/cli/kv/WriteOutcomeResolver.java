@@ -34,7 +34,8 @@ final class WriteOutcomeResolver {
                                         + inPart.notWritten().size()
                                         + " keys in other regions were not and will not be written: "
                                         + reason(unknown));
-                case WriteOutcome.Swap _, WriteOutcome.Batch _ -> throw unknown;
+                case WriteOutcome.PartiallyDeleted _, WriteOutcome.Swap _, WriteOutcome.Batch _ ->
+                        throw unknown;
             }
         }
     }
@@ -52,6 +53,7 @@ final class WriteOutcomeResolver {
                 case WriteOutcome.NotApplied _ -> throw notApplied(unknown);
                 case WriteOutcome.Written _,
                         WriteOutcome.PartiallyWritten _,
+                        WriteOutcome.PartiallyDeleted _,
                         WriteOutcome.Batch _ ->
                         throw unknown;
             };
@@ -65,7 +67,10 @@ final class WriteOutcomeResolver {
             return switch (unknown.resolve()) {
                 case WriteOutcome.Batch(CasBatchResult result) -> result;
                 case WriteOutcome.NotApplied _ -> throw notApplied(unknown);
-                case WriteOutcome.Written _, WriteOutcome.PartiallyWritten _, WriteOutcome.Swap _ ->
+                case WriteOutcome.Written _,
+                        WriteOutcome.PartiallyWritten _,
+                        WriteOutcome.PartiallyDeleted _,
+                        WriteOutcome.Swap _ ->
                         throw unknown;
             };
         }

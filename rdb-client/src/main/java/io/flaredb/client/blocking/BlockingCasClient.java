@@ -7,41 +7,52 @@ import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasKv;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
-import io.flaredb.client.operation.ArgumentValidator;
 import io.flaredb.client.operation.AsyncCasClient;
 import io.flaredb.client.operation.ScanPager;
+import io.flaredb.client.spi.WriteOutcomes;
+import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** Versioned operations that wait. */
+/** Implements {@link CasKv} by waiting for the futures of {@link AsyncCasClient}. Thread-safe. */
 public final class BlockingCasClient implements CasKv {
     private final AsyncCasClient direct;
     private final AsyncCasKv async;
-    private final Executor handOver;
-    private final @Nullable CasKv stale; // null: this is it
+    private final Executor executor;
+    private final @Nullable CasKv stale;
 
     /**
-     * @param handOver where dependents of futures may block
-     * @param stale the view whose reads any replica may answer; null: this one is it
+     * Creates the client.
+     *
+     * @param direct completes its futures without an executor, to wake the waiting thread sooner
+     * @param executor completes the futures that resolve an interrupted write
+     * @param stale the view for stale reads, or null if this instance is that view
      */
     public BlockingCasClient(
-            AsyncCasClient direct, AsyncCasKv async, Executor handOver, @Nullable CasKv stale) {
+            AsyncCasClient direct, AsyncCasKv async, Executor executor, @Nullable CasKv stale) {
         this.direct = direct;
         this.async = async;
-        this.handOver = handOver;
+        this.executor = executor;
         this.stale = stale;
     }
 
     @Override
     public CasResult put(Bytes key, long expectedVersion, Bytes value) {
         return FutureWaiter.write(
-                direct.put(key, expectedVersion, value), WriteOutcome.Swap::new, handOver);
+                direct.put(key, expectedVersion, value), WriteOutcome.Swap::new, executor);
+    }
+
+    @Override
+    public long put(Bytes key, Bytes value) {
+        return FutureWaiter.write(direct.put(key, value), WriteOutcomes::swapped, executor);
     }
 
     @Override
@@ -52,21 +63,26 @@ public final class BlockingCasClient implements CasKv {
     @Override
     public CasResult delete(Bytes key, long expectedVersion) {
         return FutureWaiter.write(
-                direct.delete(key, expectedVersion), WriteOutcome.Swap::new, handOver);
+                direct.delete(key, expectedVersion), WriteOutcome.Swap::new, executor);
     }
 
     @Override
     public CasBatchResult batch(List<CasOperation> operations) {
-        return FutureWaiter.write(direct.batch(operations), WriteOutcome.Batch::new, handOver);
+        return FutureWaiter.write(direct.batch(operations), WriteOutcome.Batch::new, executor);
     }
 
     @Override
     public VersionedValue update(Bytes key, Function<Optional<Bytes>, Bytes> change) {
-        CallerRunsExecutor thisThread = new CallerRunsExecutor();
-        return thisThread.runUntilDone(
-                direct.update(key, change, thisThread),
-                written -> new WriteOutcome.Swap(new CasResult.Swapped(written.version())),
-                handOver);
+        CallerRunsExecutor callerThread = new CallerRunsExecutor();
+        return callerThread.runUntilDone(
+                direct.update(key, change, callerThread),
+                written -> WriteOutcomes.swapped(written.version()),
+                executor);
+    }
+
+    @Override
+    public void deleteRange(KeyRange range) {
+        FutureWaiter.write(direct.deleteRange(range), WriteOutcomes::written, executor);
     }
 
     @Override
@@ -75,16 +91,24 @@ public final class BlockingCasClient implements CasKv {
     }
 
     @Override
-    public Iterable<VersionedEntry> scan(KeyRange range) {
-        return iterate(range, Long.MAX_VALUE);
+    public Iterable<VersionedEntry> scan(KeyRange range, ScanOptions options) {
+        long limit = options.limit();
+        return () ->
+                new ScanPager.PagingIterator<>(
+                        (remaining, pageLimit) ->
+                                FutureWaiter.read(direct.scanPage(remaining, options, pageLimit)),
+                        range,
+                        limit);
     }
 
     @Override
-    public Iterable<VersionedEntry> iterate(KeyRange range, long limit) {
-        ArgumentValidator.checkLimit(limit);
-        return () ->
-                new ScanPager.PagingIterator<>(
-                        (rest, most) -> FutureWaiter.read(direct.page(rest, most)), range, limit);
+    public long count(KeyRange range) {
+        return FutureWaiter.read(direct.count(range));
+    }
+
+    @Override
+    public Map<Bytes, VersionedValue> batchGet(Collection<Bytes> keys) {
+        return FutureWaiter.read(direct.batchGet(keys));
     }
 
     @Override

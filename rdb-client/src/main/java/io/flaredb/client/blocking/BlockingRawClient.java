@@ -5,10 +5,10 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AsyncRawKv;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.RawKv;
-import io.flaredb.client.WriteOutcome;
-import io.flaredb.client.operation.ArgumentValidator;
+import io.flaredb.client.ScanOptions;
 import io.flaredb.client.operation.AsyncRawClient;
 import io.flaredb.client.operation.ScanPager;
+import io.flaredb.client.spi.WriteOutcomes;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -16,32 +16,31 @@ import java.util.Optional;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
-/** Raw operations that wait. */
+/** Implements {@link RawKv} by waiting for the futures of {@link AsyncRawClient}. Thread-safe. */
 public final class BlockingRawClient implements RawKv {
     private final AsyncRawClient direct;
     private final AsyncRawKv async;
-    private final Executor handOver;
-    private final @Nullable RawKv stale; // null: this is it
+    private final Executor executor;
+    private final @Nullable RawKv stale;
 
     /**
-     * @param handOver where dependents of futures may block
-     * @param stale the view whose reads any replica may answer; null: this one is it
+     * Creates the client.
+     *
+     * @param direct completes its futures without an executor, to wake the waiting thread sooner
+     * @param executor completes the futures that resolve an interrupted write
+     * @param stale the view for stale reads, or null if this instance is that view
      */
     public BlockingRawClient(
-            AsyncRawClient direct, AsyncRawKv async, Executor handOver, @Nullable RawKv stale) {
+            AsyncRawClient direct, AsyncRawKv async, Executor executor, @Nullable RawKv stale) {
         this.direct = direct;
         this.async = async;
-        this.handOver = handOver;
+        this.executor = executor;
         this.stale = stale;
     }
 
     @Override
     public void put(Bytes key, Bytes value) {
-        FutureWaiter.write(direct.put(key, value), BlockingRawClient::written, handOver);
-    }
-
-    private static WriteOutcome written(@Nullable Void done) {
-        return new WriteOutcome.Written();
+        FutureWaiter.write(direct.put(key, value), WriteOutcomes::written, executor);
     }
 
     @Override
@@ -51,7 +50,17 @@ public final class BlockingRawClient implements RawKv {
 
     @Override
     public void delete(Bytes key) {
-        FutureWaiter.write(direct.delete(key), BlockingRawClient::written, handOver);
+        FutureWaiter.write(direct.delete(key), WriteOutcomes::written, executor);
+    }
+
+    @Override
+    public void batchPut(Map<Bytes, Bytes> entries) {
+        FutureWaiter.write(direct.batchPut(entries), WriteOutcomes::written, executor);
+    }
+
+    @Override
+    public void deleteRange(KeyRange range) {
+        FutureWaiter.write(direct.deleteRange(range), WriteOutcomes::written, executor);
     }
 
     @Override
@@ -60,26 +69,24 @@ public final class BlockingRawClient implements RawKv {
     }
 
     @Override
-    public Iterable<KeyValue> scan(KeyRange range) {
-        return iterate(range, Long.MAX_VALUE);
+    public Iterable<KeyValue> scan(KeyRange range, ScanOptions options) {
+        long limit = options.limit();
+        return () ->
+                new ScanPager.PagingIterator<>(
+                        (remaining, pageLimit) ->
+                                FutureWaiter.read(direct.scanPage(remaining, options, pageLimit)),
+                        range,
+                        limit);
     }
 
     @Override
-    public Iterable<KeyValue> iterate(KeyRange range, long limit) {
-        ArgumentValidator.checkLimit(limit);
-        return () ->
-                new ScanPager.PagingIterator<>(
-                        (rest, most) -> FutureWaiter.read(direct.page(rest, most)), range, limit);
+    public long count(KeyRange range) {
+        return FutureWaiter.read(direct.count(range));
     }
 
     @Override
     public Map<Bytes, Bytes> batchGet(Collection<Bytes> keys) {
         return FutureWaiter.read(direct.batchGet(keys));
-    }
-
-    @Override
-    public void batchPut(Map<Bytes, Bytes> entries) {
-        FutureWaiter.write(direct.batchPut(entries), BlockingRawClient::written, handOver);
     }
 
     @Override

@@ -27,6 +27,11 @@ public final class Futures {
         }
     }
 
+    /** Returns whether a future has already completed normally. */
+    public static boolean hasSucceeded(CompletableFuture<?> future) {
+        return future.isDone() && !future.isCompletedExceptionally();
+    }
+
     /** Returns the cause of a future that has already failed. */
     public static Throwable failureOf(CompletableFuture<?> failed) {
         return failed.handle(

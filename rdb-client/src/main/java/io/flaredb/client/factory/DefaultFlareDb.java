@@ -18,14 +18,17 @@ import io.flaredb.client.operation.AsyncTsoClient;
 import io.flaredb.client.operation.OperationRunner;
 import io.flaredb.client.operation.PerKeyUpdateQueue;
 import io.flaredb.client.remote.RemoteBackend;
+import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.spi.Backend;
+import io.flaredb.client.spi.KvSender;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 
-/** The API over whichever backend there is. */
+/** Implements {@link FlareDb} on top of a remote or embedded {@link Backend}. Thread-safe. */
 public final class DefaultFlareDb implements FlareDb {
     private final Backend backend;
     private final Timer timer;
+    private final RetryLoop retry;
     private final OperationRunner.Lifecycle lifecycle;
     private final RawKv raw;
     private final CasKv cas;
@@ -40,12 +43,10 @@ public final class DefaultFlareDb implements FlareDb {
                 options);
     }
 
-    /**
-     * @param threadName of the timer that the backend gets
-     */
+    /** Starts a timer thread and opens a backend that uses it. The result owns both. */
     static FlareDb open(
-            String threadName, Function<Timer, Backend> backend, FlareDbOptions options) {
-        Timer timer = new Timer(threadName);
+            String timerThreadName, Function<Timer, Backend> backend, FlareDbOptions options) {
+        Timer timer = new Timer(timerThreadName);
         try {
             return new DefaultFlareDb(backend.apply(timer), timer, options);
         } catch (RuntimeException | Error e) {
@@ -54,46 +55,51 @@ public final class DefaultFlareDb implements FlareDb {
         }
     }
 
-    /**
-     * @param timer closed with this, after the backend
-     */
     private DefaultFlareDb(Backend backend, Timer timer, FlareDbOptions options) {
         this.backend = backend;
         this.timer = timer;
+        this.retry = new RetryLoop(timer);
         this.lifecycle = new OperationRunner.Lifecycle(options);
-        Backend waiting = backend.forWaitingCallers();
         OperationRunner direct = OperationRunner.direct(options, lifecycle);
-        OperationRunner handingOver = OperationRunner.dispatching(options, lifecycle);
+        OperationRunner dispatching = OperationRunner.dispatching(options, lifecycle);
         Executor executor = options.executor();
+        PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer);
+        KvSender kv = backend.kv();
+        KvSender staleKv = kv.stale();
+        RawKv staleRaw =
+                new BlockingRawClient(
+                        new AsyncRawClient(staleKv.forBlockingCallers(), direct),
+                        new AsyncRawClient(staleKv, dispatching),
+                        executor,
+                        null);
         this.raw =
                 new BlockingRawClient(
-                        new AsyncRawClient(waiting, direct),
-                        new AsyncRawClient(backend, handingOver),
+                        new AsyncRawClient(kv.forBlockingCallers(), direct),
+                        new AsyncRawClient(kv, dispatching),
                         executor,
-                        new BlockingRawClient(
-                                new AsyncRawClient(waiting.stale(), direct),
-                                new AsyncRawClient(backend.stale(), handingOver),
-                                executor,
-                                null));
-        PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer);
+                        staleRaw);
+        CasKv staleCas =
+                new BlockingCasClient(
+                        new AsyncCasClient(
+                                staleKv.forBlockingCallers(), direct, retry, updates, executor),
+                        new AsyncCasClient(staleKv, dispatching, retry, updates, executor),
+                        executor,
+                        null);
         this.cas =
                 new BlockingCasClient(
-                        new AsyncCasClient(waiting, direct, updates, executor),
-                        new AsyncCasClient(backend, handingOver, updates, executor),
+                        new AsyncCasClient(
+                                kv.forBlockingCallers(), direct, retry, updates, executor),
+                        new AsyncCasClient(kv, dispatching, retry, updates, executor),
                         executor,
-                        new BlockingCasClient(
-                                new AsyncCasClient(waiting.stale(), direct, updates, executor),
-                                new AsyncCasClient(backend.stale(), handingOver, updates, executor),
-                                executor,
-                                null));
+                        staleCas);
         this.tso =
                 new BlockingTsoClient(
-                        new AsyncTsoClient(waiting, direct),
-                        new AsyncTsoClient(backend, handingOver));
+                        new AsyncTsoClient(backend, direct),
+                        new AsyncTsoClient(backend, dispatching));
         this.cluster =
                 new BlockingClusterClient(
-                        new AsyncClusterClient(waiting, direct),
-                        new AsyncClusterClient(backend, handingOver));
+                        new AsyncClusterClient(backend, direct),
+                        new AsyncClusterClient(backend, dispatching));
     }
 
     @Override
@@ -119,6 +125,7 @@ public final class DefaultFlareDb implements FlareDb {
     @Override
     public void close() {
         lifecycle.close();
+        retry.close();
         backend.close();
         timer.close();
     }

@@ -12,7 +12,7 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /** Checks what comes in before anything is sent, in the words that the store would use. */
-public final class ArgumentValidator {
+final class ArgumentValidator {
     private ArgumentValidator() {}
 
     static void checkKey(Bytes key) {
@@ -44,12 +44,6 @@ public final class ArgumentValidator {
             }
         }
         refuseIf(SizeLimits.casBatchProblem(operations.size(), sizeBytes));
-    }
-
-    public static void checkLimit(long limit) {
-        if (limit < 0) {
-            throw new InvalidRequestException("limit is " + limit + ": allowed are 0 and more");
-        }
     }
 
     static void checkRange(KeyRange range) {

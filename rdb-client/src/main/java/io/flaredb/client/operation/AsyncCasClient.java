@@ -1,73 +1,285 @@
 package io.flaredb.client.operation;
 
+import static io.flaredb.client.spi.KvMessageMapper.toBytes;
+import static io.flaredb.client.spi.KvMessageMapper.toProto;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AsyncCasKv;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.ScanOptions;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
-import io.flaredb.client.spi.Backend;
-import io.flaredb.client.spi.Page;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.retry.RetryLoop;
+import io.flaredb.client.retry.RetryableException;
+import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.spi.KvWrite;
+import io.flaredb.client.spi.RegionRef;
+import io.flaredb.client.spi.WriteOutcomes;
+import io.flaredb.proto.kv.CasBatchGetRequest;
+import io.flaredb.proto.kv.CasBatchGetResponse;
+import io.flaredb.proto.kv.CasBatchRequest;
+import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.CasPutRequest;
+import io.flaredb.proto.kv.CasPutResponse;
+import io.flaredb.proto.kv.CasScanRequest;
+import io.flaredb.proto.kv.CompareAndDeleteRequest;
+import io.flaredb.proto.kv.CompareAndSwapRequest;
+import io.flaredb.proto.kv.CompareAndSwapResponse;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RequestId;
+import java.util.Collection;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 
-/** Checks versioned operations and passes them on. */
+/** Implements the CAS key-value operations for both remote and embedded backends. Thread-safe. */
 public final class AsyncCasClient implements AsyncCasKv {
-    private final Backend backend;
-    private final OperationRunner calls;
+    private final KvSender kv;
+    private final OperationRunner runner;
+    private final RetryLoop retry;
     private final PerKeyUpdateQueue updates;
-    private final Executor functionThread;
+    private final Executor functionExecutor;
+    private final CasRetryLoop.KeyAccess keyAccess =
+            new CasRetryLoop.KeyAccess() {
+                @Override
+                public CompletableFuture<Optional<VersionedValue>> get(
+                        Bytes key, Deadline deadline) {
+                    return read(key, deadline);
+                }
 
+                @Override
+                public CompletableFuture<CasResult> compareAndSwap(
+                        Bytes key, long expectedVersion, Bytes value, Deadline deadline) {
+                    return swap(key, expectedVersion, value, deadline);
+                }
+            };
+
+    /**
+     * Creates the client.
+     *
+     * @param functionExecutor runs the functions of asynchronous updates
+     */
     public AsyncCasClient(
-            Backend backend,
-            OperationRunner calls,
+            KvSender kv,
+            OperationRunner runner,
+            RetryLoop retry,
             PerKeyUpdateQueue updates,
-            Executor functionThread) {
-        this.backend = backend;
-        this.calls = calls;
+            Executor functionExecutor) {
+        this.kv = kv;
+        this.runner = runner;
+        this.retry = retry;
         this.updates = updates;
-        this.functionThread = functionThread;
+        this.functionExecutor = functionExecutor;
     }
 
     @Override
     public CompletableFuture<CasResult> put(Bytes key, long expectedVersion, Bytes value) {
-        return calls.start(deadline -> {
+        return runner.start(deadline -> {
             ArgumentValidator.checkKey(key);
             ArgumentValidator.checkValue(value);
-            return backend.compareAndSwap(key, expectedVersion, value, deadline);
+            return swap(key, expectedVersion, value, deadline);
+        });
+    }
+
+    private CompletableFuture<CasResult> swap(
+            Bytes key, long expectedVersion, Bytes value, Deadline deadline) {
+        return writeConditionally(
+                KvMethod.COMPARE_AND_SWAP,
+                key,
+                (region, id) ->
+                        CompareAndSwapRequest.newBuilder()
+                                .setContext(region.context())
+                                .setRequestId(id)
+                                .setKey(toProto(key))
+                                .setExpectedVersion(expectedVersion)
+                                .setValue(toProto(value))
+                                .setWantCurrentValue(true)
+                                .build(),
+                deadline);
+    }
+
+    @Override
+    public CompletableFuture<Long> put(Bytes key, Bytes value) {
+        return runner.start(deadline -> {
+            ArgumentValidator.checkKey(key);
+            ArgumentValidator.checkValue(value);
+            return kv.write(
+                    new KvWrite<>(
+                            KvMethod.CAS_PUT,
+                            List.of(key),
+                            (region, id) ->
+                                    CasPutRequest.newBuilder()
+                                            .setContext(region.context())
+                                            .setRequestId(id)
+                                            .setKey(toProto(key))
+                                            .setValue(toProto(value))
+                                            .build(),
+                            CasPutResponse::getVersion,
+                            WriteOutcomes::swapped),
+                    deadline);
         });
     }
 
     @Override
     public CompletableFuture<Optional<VersionedValue>> get(Bytes key) {
-        return calls.start(deadline -> {
+        return runner.start(deadline -> {
             ArgumentValidator.checkKey(key);
-            return backend.casGet(key, deadline);
+            return read(key, deadline);
         });
+    }
+
+    private CompletableFuture<Optional<VersionedValue>> read(Bytes key, Deadline deadline) {
+        return kv.read(
+                KvMethod.CAS_GET,
+                key,
+                region ->
+                        CasGetRequest.newBuilder()
+                                .setContext(region.context())
+                                .setKey(toProto(key))
+                                .build(),
+                (region, response) ->
+                        response.getVersion() == 0
+                                ? Optional.empty()
+                                : Optional.of(
+                                        new VersionedValue(
+                                                response.getVersion(),
+                                                toBytes(response.getValue()))),
+                deadline);
     }
 
     @Override
     public CompletableFuture<CasResult> delete(Bytes key, long expectedVersion) {
-        return calls.start(deadline -> {
+        return runner.start(deadline -> {
             ArgumentValidator.checkKey(key);
-            return backend.compareAndDelete(key, expectedVersion, deadline);
+            return writeConditionally(
+                    KvMethod.COMPARE_AND_DELETE,
+                    key,
+                    (region, id) ->
+                            CompareAndDeleteRequest.newBuilder()
+                                    .setContext(region.context())
+                                    .setRequestId(id)
+                                    .setKey(toProto(key))
+                                    .setExpectedVersion(expectedVersion)
+                                    .setWantCurrentValue(true)
+                                    .build(),
+                    deadline);
         });
+    }
+
+    /**
+     * Executes a conditional write whose conflict must include the current value. A store omits the
+     * value in the response to a duplicate request and when it is short of memory. A conflict
+     * changes nothing, so the write is then issued again with a new request ID.
+     */
+    private <Q> CompletableFuture<CasResult> writeConditionally(
+            KvMethod<Q, CompareAndSwapResponse> method,
+            Bytes key,
+            BiFunction<RegionRef, RequestId, Q> request,
+            Deadline deadline) {
+        KvWrite<Q, CompareAndSwapResponse, CasResult> write =
+                new KvWrite<>(
+                        method,
+                        List.of(key),
+                        request,
+                        KvMessageMapper::toResult,
+                        WriteOutcome.Swap::new);
+        return kv.write(write, deadline)
+                .thenCompose(result ->
+                        isValueOmitted(result)
+                                ? retry.run(
+                                        deadline,
+                                        () ->
+                                                kv.write(write, deadline)
+                                                        .thenApply(AsyncCasClient::requireValue))
+                                : CompletableFuture.completedFuture(result));
+    }
+
+    private static boolean isValueOmitted(CasResult result) {
+        return result instanceof CasResult.Conflict conflict
+                && conflict.currentVersion() != 0
+                && conflict.currentValue().isEmpty();
+    }
+
+    private static CasResult requireValue(CasResult result) {
+        if (isValueOmitted(result)) {
+            throw RetryableException.withoutBackoff(
+                    "the key has a different version, and the store is too busy to return its value");
+        }
+        return result;
+    }
+
+    @Override
+    public CompletableFuture<Void> deleteRange(KeyRange range) {
+        return runner.start(deadline ->
+                new RangeDeleter(kv, KvMethod.CAS_DELETE_RANGE, deadline).delete(range));
     }
 
     @Override
     public CompletableFuture<CasBatchResult> batch(List<CasOperation> operations) {
-        return calls.start(deadline -> {
+        return runner.start(deadline -> {
             List<CasOperation> batch = List.copyOf(operations);
             ArgumentValidator.checkCasBatch(batch);
-            return backend.casBatch(batch, deadline);
+            return writeBatch(batch, deadline);
         });
+    }
+
+    private CompletableFuture<CasBatchResult> writeBatch(
+            List<CasOperation> operations, Deadline deadline) {
+        List<Bytes> keys = operations.stream().map(CasOperation::key).toList();
+        var messages = operations.stream().map(KvMessageMapper::toProto).toList();
+        CompletableFuture<CasBatchResult> write =
+                kv.write(
+                        new KvWrite<>(
+                                KvMethod.CAS_BATCH,
+                                keys,
+                                (region, id) -> {
+                                    CrossRegionException.check(region, keys);
+                                    return CasBatchRequest.newBuilder()
+                                            .setContext(region.context())
+                                            .setRequestId(id)
+                                            .addAllOperations(messages)
+                                            .build();
+                                },
+                                response -> KvMessageMapper.toResult(keys, response),
+                                WriteOutcome.Batch::new),
+                        deadline);
+        return CrossRegionException.recover(
+                write, crossRegion -> rejectBatch(operations, crossRegion, deadline));
+    }
+
+    /** Rejects a batch that spans regions, or retries it if the cached boundaries were outdated. */
+    private CompletableFuture<CasBatchResult> rejectBatch(
+            List<CasOperation> operations, CrossRegionException crossRegion, Deadline deadline) {
+        return kv.locate(crossRegion.outsideKey(), deadline)
+                .thenCompose(other -> {
+                    if (other.regionId() == crossRegion.regionId()) {
+                        return writeBatch(operations, deadline);
+                    }
+                    throw new InvalidRequestException(
+                            "batch spans regions: key "
+                                    + operations.get(0).key()
+                                    + " is in region "
+                                    + Long.toUnsignedString(crossRegion.regionId())
+                                    + ", key "
+                                    + crossRegion.outsideKey()
+                                    + " in region "
+                                    + Long.toUnsignedString(other.regionId())
+                                    + "; all keys must be in one region");
+                });
     }
 
     @Override
@@ -76,36 +288,101 @@ public final class AsyncCasClient implements AsyncCasKv {
         return update(key, change, this::runFunction);
     }
 
-    private void runFunction(Runnable task) {
-        try {
-            functionThread.execute(task);
-        } catch (RejectedExecutionException e) { // it is full, or shut down; no swap is open now
-            throw new UnavailableException(
-                    "the update was given up: the client's executor refuses its function", e);
-        }
+    /** Starts an update whose function runs on the given executor. */
+    public CompletableFuture<VersionedValue> update(
+            Bytes key, Function<Optional<Bytes>, Bytes> change, Executor executor) {
+        return runner.start(deadline -> {
+            ArgumentValidator.checkKey(key);
+            return updates.run(keyAccess, executor, key, change, deadline);
+        });
     }
 
-    public CompletableFuture<VersionedValue> update(
-            Bytes key, Function<Optional<Bytes>, Bytes> change, Executor functionThread) {
-        return calls.start(deadline -> {
-            ArgumentValidator.checkKey(key);
-            return updates.run(backend, functionThread, key, change, deadline);
-        });
+    private void runFunction(Runnable task) {
+        try {
+            functionExecutor.execute(task);
+        } catch (RejectedExecutionException e) { // no write is in flight between attempts
+            throw new UnavailableException(
+                    "the update was abandoned: the client's executor rejected its function", e);
+        }
     }
 
     @Override
     public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, int limit) {
-        return calls.start(deadline -> {
-            ArgumentValidator.checkRange(range);
-            ArgumentValidator.checkLimit(limit);
-            return ScanPager.all(backend::casScan, range, limit, deadline);
-        });
+        return runner.start(
+                deadline -> scanAll(range, ScanOptions.DEFAULT.withLimit(limit), deadline));
     }
 
-    public CompletableFuture<Page<VersionedEntry>> page(KeyRange range, int limit) {
-        return calls.start(deadline -> {
-            ArgumentValidator.checkRange(range);
-            return ScanPager.page(backend::casScan, range, limit, deadline);
-        });
+    @Override
+    public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, ScanOptions options) {
+        return runner.start(deadline -> scanAll(range, options, deadline));
+    }
+
+    private CompletableFuture<List<VersionedEntry>> scanAll(
+            KeyRange range, ScanOptions options, Deadline deadline) {
+        return ScanPager.all(pageReader(options), range, options.limit(), deadline);
+    }
+
+    /** Reads one page of a blocking scan. {@code pageLimit} replaces the limit of the options. */
+    public CompletableFuture<Page<VersionedEntry>> scanPage(
+            KeyRange range, ScanOptions options, int pageLimit) {
+        return runner.start(
+                deadline -> ScanPager.firstPage(pageReader(options), range, pageLimit, deadline));
+    }
+
+    private ScanPager.PageReader<VersionedEntry> pageReader(ScanOptions options) {
+        return (range, limit, deadline) ->
+                ScanPager.readPage(
+                        kv,
+                        KvMethod.CAS_SCAN,
+                        range,
+                        options.reverse(),
+                        (context, part) ->
+                                CasScanRequest.newBuilder()
+                                        .setContext(context)
+                                        .setStartKey(toProto(part.startInclusive()))
+                                        .setEndKey(toProto(part.endExclusive()))
+                                        .setLimit(limit)
+                                        .setReverse(options.reverse())
+                                        .setKeysOnly(options.keysOnly())
+                                        .build(),
+                        response ->
+                                new ScanPager.Chunk<>(
+                                        response.getEntriesList().stream()
+                                                .map(KvMessageMapper::toEntry)
+                                                .toList(),
+                                        response.hasResumeKey(),
+                                        response.getResumeKey()),
+                        deadline);
+    }
+
+    @Override
+    public CompletableFuture<Long> count(KeyRange range) {
+        return runner.start(deadline -> ScanPager.count(kv, KvMethod.CAS_COUNT, range, deadline));
+    }
+
+    @Override
+    public CompletableFuture<Map<Bytes, VersionedValue>> batchGet(Collection<Bytes> keys) {
+        return runner.start(deadline ->
+                new BatchReader<>(
+                                kv,
+                                KvMethod.CAS_BATCH_GET,
+                                (context, part) ->
+                                        CasBatchGetRequest.newBuilder()
+                                                .setContext(context)
+                                                .addAllKeys(part)
+                                                .build(),
+                                AsyncCasClient::toChunk,
+                                deadline)
+                        .read(keys));
+    }
+
+    private static BatchReader.Chunk<VersionedValue> toChunk(CasBatchGetResponse response) {
+        Map<Bytes, VersionedValue> found = new HashMap<>();
+        for (var entry : response.getEntriesList()) {
+            found.put(
+                    toBytes(entry.getKey()),
+                    new VersionedValue(entry.getVersion(), toBytes(entry.getValue())));
+        }
+        return new BatchReader.Chunk<>(found, response.getKeysDone());
     }
 }

@@ -1,102 +1,188 @@
 package io.flaredb.client.operation;
 
+import static io.flaredb.client.spi.KvMessageMapper.toBytes;
+import static io.flaredb.client.spi.KvMessageMapper.toProto;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AsyncRawKv;
 import io.flaredb.client.KeyValue;
-import io.flaredb.client.spi.Backend;
-import io.flaredb.client.spi.Page;
+import io.flaredb.client.ScanOptions;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.spi.KvWrite;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RawBatchGetRequest;
+import io.flaredb.proto.kv.RawBatchGetResponse;
+import io.flaredb.proto.kv.RawBatchPutRequest;
+import io.flaredb.proto.kv.RawDeleteRequest;
+import io.flaredb.proto.kv.RawGetRequest;
+import io.flaredb.proto.kv.RawPutRequest;
+import io.flaredb.proto.kv.RawScanRequest;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
-/** Checks raw operations and passes them on. */
+/** Implements the raw key-value operations for both remote and embedded backends. Thread-safe. */
 public final class AsyncRawClient implements AsyncRawKv {
-    private final Backend backend;
-    private final OperationRunner calls;
+    private final KvSender kv;
+    private final OperationRunner runner;
 
-    public AsyncRawClient(Backend backend, OperationRunner calls) {
-        this.backend = backend;
-        this.calls = calls;
+    public AsyncRawClient(KvSender kv, OperationRunner runner) {
+        this.kv = kv;
+        this.runner = runner;
     }
 
     @Override
     public CompletableFuture<Void> put(Bytes key, Bytes value) {
-        return calls.start(deadline -> {
+        return runner.start(deadline -> {
             ArgumentValidator.checkKey(key);
             ArgumentValidator.checkValue(value);
-            return backend.rawPut(key, value, deadline);
+            return kv.write(
+                    KvWrite.withoutResult(
+                            KvMethod.RAW_PUT,
+                            List.of(key),
+                            (region, id) ->
+                                    RawPutRequest.newBuilder()
+                                            .setContext(region.context())
+                                            .setRequestId(id)
+                                            .setKey(toProto(key))
+                                            .setValue(toProto(value))
+                                            .build()),
+                    deadline);
         });
     }
 
     @Override
     public CompletableFuture<Optional<Bytes>> get(Bytes key) {
-        return calls.start(deadline -> {
+        return runner.start(deadline -> {
             ArgumentValidator.checkKey(key);
-            return backend.rawGet(key, deadline);
+            return kv.read(
+                    KvMethod.RAW_GET,
+                    key,
+                    region ->
+                            RawGetRequest.newBuilder()
+                                    .setContext(region.context())
+                                    .setKey(toProto(key))
+                                    .build(),
+                    (region, response) ->
+                            response.hasValue()
+                                    ? Optional.of(toBytes(response.getValue()))
+                                    : Optional.empty(),
+                    deadline);
         });
     }
 
     @Override
     public CompletableFuture<Void> delete(Bytes key) {
-        return calls.start(deadline -> {
+        return runner.start(deadline -> {
             ArgumentValidator.checkKey(key);
-            return backend.rawDelete(key, deadline);
+            return kv.write(
+                    KvWrite.withoutResult(
+                            KvMethod.RAW_DELETE,
+                            List.of(key),
+                            (region, id) ->
+                                    RawDeleteRequest.newBuilder()
+                                            .setContext(region.context())
+                                            .setRequestId(id)
+                                            .setKey(toProto(key))
+                                            .build()),
+                    deadline);
         });
+    }
+
+    @Override
+    public CompletableFuture<Void> deleteRange(KeyRange range) {
+        return runner.start(deadline ->
+                new RangeDeleter(kv, KvMethod.RAW_DELETE_RANGE, deadline).delete(range));
     }
 
     @Override
     public CompletableFuture<List<KeyValue>> scan(KeyRange range, int limit) {
-        return calls.start(deadline -> {
-            ArgumentValidator.checkRange(range);
-            ArgumentValidator.checkLimit(limit);
-            return ScanPager.all(backend::rawScan, range, limit, deadline);
-        });
+        return runner.start(
+                deadline -> scanAll(range, ScanOptions.DEFAULT.withLimit(limit), deadline));
     }
 
-    public CompletableFuture<Page<KeyValue>> page(KeyRange range, int limit) {
-        return calls.start(deadline -> {
-            ArgumentValidator.checkRange(range);
-            return ScanPager.page(backend::rawScan, range, limit, deadline);
-        });
+    @Override
+    public CompletableFuture<List<KeyValue>> scan(KeyRange range, ScanOptions options) {
+        return runner.start(deadline -> scanAll(range, options, deadline));
+    }
+
+    private CompletableFuture<List<KeyValue>> scanAll(
+            KeyRange range, ScanOptions options, Deadline deadline) {
+        return ScanPager.all(pageReader(options), range, options.limit(), deadline);
+    }
+
+    /** Reads one page of a blocking scan. {@code pageLimit} replaces the limit of the options. */
+    public CompletableFuture<Page<KeyValue>> scanPage(
+            KeyRange range, ScanOptions options, int pageLimit) {
+        return runner.start(
+                deadline -> ScanPager.firstPage(pageReader(options), range, pageLimit, deadline));
+    }
+
+    private ScanPager.PageReader<KeyValue> pageReader(ScanOptions options) {
+        return (range, limit, deadline) ->
+                ScanPager.readPage(
+                        kv,
+                        KvMethod.RAW_SCAN,
+                        range,
+                        options.reverse(),
+                        (context, part) ->
+                                RawScanRequest.newBuilder()
+                                        .setContext(context)
+                                        .setStartKey(toProto(part.startInclusive()))
+                                        .setEndKey(toProto(part.endExclusive()))
+                                        .setLimit(limit)
+                                        .setReverse(options.reverse())
+                                        .setKeysOnly(options.keysOnly())
+                                        .build(),
+                        response ->
+                                new ScanPager.Chunk<>(
+                                        response.getEntriesList().stream()
+                                                .map(KvMessageMapper::toEntry)
+                                                .toList(),
+                                        response.hasResumeKey(),
+                                        response.getResumeKey()),
+                        deadline);
+    }
+
+    @Override
+    public CompletableFuture<Long> count(KeyRange range) {
+        return runner.start(deadline -> ScanPager.count(kv, KvMethod.RAW_COUNT, range, deadline));
     }
 
     @Override
     public CompletableFuture<Map<Bytes, Bytes>> batchGet(Collection<Bytes> keys) {
-        return calls.start(deadline -> {
-            List<Bytes> distinct = List.copyOf(new LinkedHashSet<>(keys));
-            long sizeBytes = 0;
-            for (Bytes key : distinct) {
-                ArgumentValidator.checkKey(key);
-                sizeBytes += key.size();
-            }
-            ArgumentValidator.checkBatch(distinct.size(), sizeBytes);
-            return distinct.isEmpty()
-                    ? CompletableFuture.completedFuture(Map.of())
-                    : backend.rawBatchGet(distinct, deadline)
-                            .thenApply(found -> inOrderAsked(distinct, found));
-        });
+        return runner.start(deadline ->
+                new BatchReader<>(
+                                kv,
+                                KvMethod.RAW_BATCH_GET,
+                                (context, part) ->
+                                        RawBatchGetRequest.newBuilder()
+                                                .setContext(context)
+                                                .addAllKeys(part)
+                                                .build(),
+                                AsyncRawClient::toChunk,
+                                deadline)
+                        .read(keys));
     }
 
-    private static Map<Bytes, Bytes> inOrderAsked(List<Bytes> keys, Map<Bytes, Bytes> found) {
-        Map<Bytes, Bytes> ordered = new LinkedHashMap<>();
-        for (Bytes key : keys) {
-            Bytes value = found.get(key);
-            if (value != null) {
-                ordered.put(key, value);
-            }
+    private static BatchReader.Chunk<Bytes> toChunk(RawBatchGetResponse response) {
+        Map<Bytes, Bytes> found = new HashMap<>();
+        for (var entry : response.getEntriesList()) {
+            found.put(toBytes(entry.getKey()), toBytes(entry.getValue()));
         }
-        return ordered;
+        return new BatchReader.Chunk<>(found, response.getKeysDone());
     }
 
     @Override
     public CompletableFuture<Void> batchPut(Map<Bytes, Bytes> entries) {
-        return calls.start(deadline -> {
+        return runner.start(deadline -> {
             List<KeyValue> batch = new ArrayList<>(entries.size());
             long sizeBytes = 0;
             for (Map.Entry<Bytes, Bytes> entry : entries.entrySet()) {
@@ -106,9 +192,40 @@ public final class AsyncRawClient implements AsyncRawKv {
                 batch.add(new KeyValue(entry.getKey(), entry.getValue()));
             }
             ArgumentValidator.checkBatch(batch.size(), sizeBytes);
-            return batch.isEmpty()
-                    ? CompletableFuture.<Void>completedFuture(null)
-                    : backend.rawBatchPut(List.copyOf(batch), deadline);
+            return putAll(batch, deadline);
         });
+    }
+
+    private CompletableFuture<Void> putAll(List<KeyValue> entries, Deadline deadline) {
+        return RegionSplitter.group(kv, entries, KeyValue::key, deadline)
+                .thenCompose(groups ->
+                        MultiRegionWrite.all(
+                                groups.stream()
+                                        .map(group -> putInRegion(group, deadline))
+                                        .toList()));
+    }
+
+    private MultiRegionWrite.Part putInRegion(List<KeyValue> entries, Deadline deadline) {
+        List<Bytes> keys = entries.stream().map(KeyValue::key).toList();
+        CompletableFuture<Void> write =
+                kv.write(
+                        KvWrite.withoutResult(
+                                KvMethod.RAW_BATCH_PUT,
+                                keys,
+                                (region, id) -> {
+                                    CrossRegionException.check(region, keys);
+                                    return RawBatchPutRequest.newBuilder()
+                                            .setContext(region.context())
+                                            .setRequestId(id)
+                                            .addAllEntries(
+                                                    entries.stream()
+                                                            .map(KvMessageMapper::toProto)
+                                                            .toList())
+                                            .build();
+                                }),
+                        deadline);
+        return MultiRegionWrite.Part.ofKeys(
+                keys,
+                CrossRegionException.recover(write, staleBoundaries -> putAll(entries, deadline)));
     }
 }

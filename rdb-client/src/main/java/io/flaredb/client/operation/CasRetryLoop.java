@@ -10,7 +10,6 @@ import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.retry.Backoff;
 import io.flaredb.client.retry.Deadline;
-import io.flaredb.client.spi.Backend;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -30,7 +29,15 @@ final class CasRetryLoop {
     private static final long FIRST_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
     private static final long MAX_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
-    private final Backend backend;
+    /** The read and the conditional write that an update is made of. */
+    interface KeyAccess {
+        CompletableFuture<Optional<VersionedValue>> get(Bytes key, Deadline deadline);
+
+        CompletableFuture<CasResult> compareAndSwap(
+                Bytes key, long expectedVersion, Bytes value, Deadline deadline);
+    }
+
+    private final KeyAccess keyAccess;
     private final Timer timer;
     private final Executor functionThread;
     private final Bytes key;
@@ -43,13 +50,13 @@ final class CasRetryLoop {
      * @param functionThread where {@code change} runs, and what is read again is asked for
      */
     CasRetryLoop(
-            Backend backend,
+            KeyAccess keyAccess,
             Timer timer,
             Executor functionThread,
             Bytes key,
             Function<Optional<Bytes>, Bytes> change,
             Deadline deadline) {
-        this.backend = backend;
+        this.keyAccess = keyAccess;
         this.timer = timer;
         this.functionThread = functionThread;
         this.key = key;
@@ -80,7 +87,8 @@ final class CasRetryLoop {
     }
 
     private CompletableFuture<VersionedValue> run() {
-        return backend.casGet(key, deadline)
+        return keyAccess
+                .get(key, deadline)
                 .thenCompose(current ->
                         next(current.map(VersionedValue::value))
                                 .thenCompose(next ->
@@ -102,7 +110,8 @@ final class CasRetryLoop {
 
     private CompletableFuture<VersionedValue> swap(long version, Bytes next) {
         attempts++;
-        return backend.compareAndSwap(key, version, next, deadline)
+        return keyAccess
+                .compareAndSwap(key, version, next, deadline)
                 .thenCompose(result -> ended(result, next));
     }
 

@@ -5,7 +5,6 @@ import io.flaredb.client.VersionedValue;
 import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.retry.Deadline;
-import io.flaredb.client.spi.Backend;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -52,13 +51,13 @@ public final class PerKeyUpdateQueue {
      * @param functionThread see {@link CasRetryLoop}
      */
     CompletableFuture<VersionedValue> run(
-            Backend backend,
+            CasRetryLoop.KeyAccess keyAccess,
             Executor functionThread,
             Bytes key,
             Function<Optional<Bytes>, Bytes> change,
             Deadline deadline) {
         CasRetryLoop update =
-                new CasRetryLoop(backend, timer, functionThread, key, change, deadline);
+                new CasRetryLoop(keyAccess, timer, functionThread, key, change, deadline);
         CompletableFuture<@Nullable VersionedValue> written = new CompletableFuture<>();
         CompletableFuture<@Nullable VersionedValue> before = last.put(key, written);
         CompletableFuture<VersionedValue> running =

@@ -98,7 +98,9 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     }
 
     /**
-     * @param count at most what one message may ask for
+     * Requests consecutive timestamps.
+     *
+     * @param count at most {@link Tso#MAX_COUNT}
      */
     public CompletableFuture<TimestampRange> next(int count, Deadline deadline) {
         Caller caller = new Caller(count, new CompletableFuture<>(), deadline);

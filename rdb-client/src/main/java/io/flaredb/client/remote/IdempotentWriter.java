@@ -1,6 +1,5 @@
 package io.flaredb.client.remote;
 
-import io.flaredb.bytes.Bytes;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
@@ -10,168 +9,128 @@ import io.flaredb.client.routing.Route;
 import io.flaredb.client.session.RequestTicket;
 import io.flaredb.client.session.SessionExpiredException;
 import io.flaredb.client.session.SessionPool;
-import io.flaredb.client.spi.CrossRegionException;
-import io.flaredb.proto.kv.RequestId;
+import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.spi.KvWrite;
 import java.security.SecureRandom;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Numbers writes and sends them until there is an answer. An attempt that may have been sent is
- * followed by others with the same number, to whichever store leads by then; so a write happens at
- * most once, and its answer is that of the first attempt that was carried out. Thread-safe.
+ * Assigns request IDs to writes and retries them until a response arrives. Every attempt carries
+ * the same ID, even after a leader change. The region therefore applies the write at most once and
+ * answers a duplicate with the original result. Thread-safe.
  */
 final class IdempotentWriter {
-    private final RegionLocator router;
+    private final RegionLocator locator;
     private final StoreRpcClient stores;
-    private final RegionRequestSender regions;
+    private final RegionRequestSender leaderSender;
     private final RetryLoop retry;
-    private final SecureRandom random = new SecureRandom(); // slow to make: not in a write's time
+
+    /** Created eagerly, because seeding is too slow to count against a write's timeout. */
+    private final SecureRandom random = new SecureRandom();
 
     /**
-     * By region. Each stores the outcomes of neighbouring numbers in one record, and remembers them
-     * from the lowest in flight on: so it does least if the numbers that it gets have no gaps.
+     * The sessions of each region. A region stores the results of consecutive sequence numbers in
+     * one record, so separate sessions without gaps need the least storage.
      */
-    private final Map<Long, SessionPool> numberings = new ConcurrentHashMap<>();
+    private final Map<Long, SessionPool> sessionsByRegion = new ConcurrentHashMap<>();
 
-    /**
-     * @param regions whose calls go to leaders only
-     */
     IdempotentWriter(
-            RegionLocator router,
+            RegionLocator locator,
             StoreRpcClient stores,
-            RegionRequestSender regions,
+            RegionRequestSender leaderSender,
             RetryLoop retry) {
-        this.router = router;
+        this.locator = locator;
         this.stores = stores;
-        this.regions = regions;
+        this.leaderSender = leaderSender;
         this.retry = retry;
     }
 
-    /** Makes the request of one attempt; but for route and id always the same. */
-    @FunctionalInterface
-    interface Request<Q> {
-        Q make(Route route, RequestId id);
+    /** Implements {@link KvSender#write}. */
+    <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
+            KvWrite<Q, R, T> write, Deadline deadline) {
+        InFlightWrite<Q, R, T> inFlight = new InFlightWrite<>(write, deadline);
+        return retry.run(deadline, inFlight::attempt, inFlight);
     }
 
-    /**
-     * Writes keys of one region.
-     *
-     * @param keys at least one. If they turn out to be of several regions before anything may have
-     *     been sent, this fails with an {@link CrossRegionException}.
-     * @param result what an answer means
-     */
-    <Q, A, R extends @Nullable Object> CompletableFuture<R> write(
-            List<Bytes> keys,
-            StoreMethod<Q, A> method,
-            Request<Q> request,
-            Function<A, @Nullable R> result,
-            Deadline deadline) {
-        Write<Q, A, R> write = new Write<>(keys, method, request, result, deadline);
-        return retry.run(deadline, write::tryOnce, write);
+    private RequestTicket nextTicket(Route route) {
+        return sessionsByRegion
+                .computeIfAbsent(
+                        route.regionId(), id -> new SessionPool(random, System::currentTimeMillis))
+                .next();
     }
 
-    /** The same, where an answer says only that it has happened. */
-    <Q, A> CompletableFuture<Void> write(
-            List<Bytes> keys, StoreMethod<Q, A> method, Request<Q> request, Deadline deadline) {
-        return write(keys, method, request, written -> null, deadline);
-    }
+    /** The state of one write. Its attempts start sequentially, so the fields need no lock. */
+    private final class InFlightWrite<Q, R, T extends @Nullable Object>
+            implements RetryLoop.ResultMapper<R, T> {
+        private final KvWrite<Q, R, T> write;
+        private final RetryState state;
+        private @Nullable RequestTicket ticket; // null until the region is known
 
-    private RequestTicket nextNumber(Route route) {
-        return numberings.computeIfAbsent(route.regionId(), id -> newNumbering()).next();
-    }
-
-    private SessionPool newNumbering() {
-        return new SessionPool(random, System::currentTimeMillis);
-    }
-
-    /** One write. Its attempts begin one after the other, so fields need no lock. */
-    private final class Write<Q, A, R extends @Nullable Object>
-            implements RetryLoop.ResultMapper<A, R> {
-        private final List<Bytes> keys;
-        private final StoreMethod<Q, A> method;
-        private final Request<Q> request;
-        private final Function<A, @Nullable R> result;
-        private final RetryState attempts;
-        private @Nullable RequestTicket number; // null: none is needed yet
-
-        Write(
-                List<Bytes> keys,
-                StoreMethod<Q, A> method,
-                Request<Q> request,
-                Function<A, @Nullable R> result,
-                Deadline deadline) {
-            this.keys = keys;
-            this.method = method;
-            this.request = request;
-            this.result = result;
-            this.attempts = new RetryState(deadline, this::forgotten);
+        InFlightWrite(KvWrite<Q, R, T> write, Deadline deadline) {
+            this.write = write;
+            this.state = new RetryState(deadline, this::onSessionExpired);
         }
 
-        CompletableFuture<A> tryOnce(RetryLoop.AttemptContext turn) {
-            attempts.bind(turn);
-            Route known = router.findCached(keys.get(0));
-            return known != null
-                    ? send(known)
-                    : router.find(keys.get(0), attempts.deadline()).thenCompose(this::send);
+        CompletableFuture<R> attempt(RetryLoop.AttemptContext context) {
+            state.bind(context);
+            Route cached = locator.findCached(write.routingKey());
+            return cached != null
+                    ? send(cached)
+                    : locator.find(write.routingKey(), state.deadline()).thenCompose(this::send);
         }
 
-        private CompletableFuture<A> send(Route route) {
-            for (Bytes key : keys) {
-                if (!route.range().contains(key)) {
-                    throw new CrossRegionException(route.regionId(), key);
-                }
+        private CompletableFuture<R> send(Route route) {
+            if (ticket == null) {
+                ticket = nextTicket(route);
             }
-            if (number == null) {
-                number = nextNumber(route);
-            }
-            return stores.attempt(route, method, request.make(route, number.id()), attempts);
+            Q request = write.request().apply(route, ticket.id());
+            return stores.attempt(
+                    route,
+                    StoreMethod.of(write.method()),
+                    request,
+                    (region, response) -> response,
+                    state);
         }
 
-        /** If no attempt can have been carried out, a number that was forgotten is no loss. */
-        private RuntimeException forgotten(SessionExpiredException forgotten) {
-            taken().sessionExpired(forgotten.minSessionStartMs());
-            if (attempts.mayHaveBeenApplied()) {
-                return forgotten;
+        /** A new request ID is safe only if no earlier attempt can have been applied. */
+        private RuntimeException onSessionExpired(SessionExpiredException expired) {
+            ticket().sessionExpired(expired.minSessionStartMs());
+            if (state.mayHaveBeenApplied()) {
+                return expired;
             }
-            number = null;
-            return RetryableException.withoutBackoff(String.valueOf(forgotten.getMessage()));
+            ticket = null;
+            return RetryableException.withoutBackoff(String.valueOf(expired.getMessage()));
         }
 
         @Override
-        public @Nullable R onSuccess(A answer) {
-            taken().release();
-            return result.apply(answer);
+        public @Nullable T onSuccess(R response) {
+            ticket().release();
+            return write.result().apply(response);
         }
 
         @Override
         public Throwable onFailure(Throwable cause) {
-            if (attempts.mayHaveBeenApplied()) {
-                return unknown(cause);
+            if (state.mayHaveBeenApplied()) {
+                // The ticket stays in flight, so the region retains the result until it is
+                // resolved.
+                return new OutcomeUnknownException(
+                        "the write was sent and may have happened, or may still happen: "
+                                + cause.getMessage(),
+                        cause,
+                        new WriteResolver(leaderSender, write.keys(), ticket(), state.deadline()));
             }
-            if (number != null) {
-                number.release();
+            if (ticket != null) {
+                ticket.release();
             }
             return cause;
         }
 
-        /** Its number stays in flight, so that regions remember it, until it is resolved. */
-        private OutcomeUnknownException unknown(Throwable cause) {
-            return new OutcomeUnknownException(
-                    "the write was sent and may have happened, or may still happen: "
-                            + cause.getMessage(),
-                    cause,
-                    new WriteResolver(regions, keys, taken(), attempts.deadline()));
-        }
-
-        /** Of a write for which a request was made. */
-        private RequestTicket taken() {
-            return Objects.requireNonNull(number);
+        private RequestTicket ticket() {
+            return Objects.requireNonNull(ticket);
         }
     }
 }

@@ -48,7 +48,7 @@ final class RegionAdmin {
     }
 
     CompletableFuture<Void> transferLeader(long regionId, long storeId, Deadline deadline) {
-        return regions.onRegion(
+        return regions.sendByRegionId(
                         regionId,
                         RegionMethods.TRANSFER_LEADER,
                         route ->
@@ -61,7 +61,7 @@ final class RegionAdmin {
     }
 
     CompletableFuture<Void> addPeer(long regionId, long storeId, Deadline deadline) {
-        return regions.onRegion(
+        return regions.sendByRegionId(
                         regionId,
                         RegionMethods.ADD_PEER,
                         route ->
@@ -74,7 +74,7 @@ final class RegionAdmin {
     }
 
     CompletableFuture<Void> removePeer(long regionId, long storeId, Deadline deadline) {
-        return regions.onRegion(
+        return regions.sendByRegionId(
                         regionId,
                         RegionMethods.REMOVE_PEER,
                         route ->
@@ -87,7 +87,7 @@ final class RegionAdmin {
     }
 
     CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
-        return regions.onRegion(
+        return regions.sendByRegionId(
                         regionId,
                         RegionMethods.START_CHECK,
                         route ->

@@ -1,7 +1,6 @@
 package io.flaredb.client.remote;
 
 import io.flaredb.client.remote.StoreMethod.Effect;
-import io.flaredb.client.transport.Way;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.AddPeerResponse;
 import io.flaredb.proto.region.ComputeHashRequest;
@@ -18,31 +17,31 @@ import io.flaredb.proto.region.TransferLeaderResponse;
 final class RegionMethods {
     static final StoreMethod<TransferLeaderRequest, TransferLeaderResponse> TRANSFER_LEADER =
             new StoreMethod<>(
-                    new Way.Alone<>(FlareRegionGrpc.getTransferLeaderMethod()),
+                    FlareRegionGrpc.getTransferLeaderMethod(),
                     Effect.CHANGE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
     static final StoreMethod<AddPeerRequest, AddPeerResponse> ADD_PEER =
             new StoreMethod<>(
-                    new Way.Alone<>(FlareRegionGrpc.getAddPeerMethod()),
+                    FlareRegionGrpc.getAddPeerMethod(),
                     Effect.CHANGE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
     static final StoreMethod<RemovePeerRequest, RemovePeerResponse> REMOVE_PEER =
             new StoreMethod<>(
-                    new Way.Alone<>(FlareRegionGrpc.getRemovePeerMethod()),
+                    FlareRegionGrpc.getRemovePeerMethod(),
                     Effect.CHANGE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
     static final StoreMethod<ComputeHashRequest, ComputeHashResponse> START_CHECK =
             new StoreMethod<>(
-                    new Way.Alone<>(FlareRegionGrpc.getComputeHashMethod()),
+                    FlareRegionGrpc.getComputeHashMethod(),
                     Effect.NONE, // one check too many does no harm
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 
     static final StoreMethod<GetHashRequest, GetHashResponse> GET_CHECK =
             new StoreMethod<>(
-                    new Way.Alone<>(FlareRegionGrpc.getGetHashMethod()),
+                    FlareRegionGrpc.getGetHashMethod(),
                     Effect.NONE,
                     a -> a.hasRegionError() ? a.getRegionError() : null);
 

@@ -1,117 +1,106 @@
 package io.flaredb.client.remote;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.routing.RegionLocator;
 import io.flaredb.client.routing.Route;
-import io.flaredb.client.spi.Page;
+import io.flaredb.client.spi.RegionRef;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 
-/** Finds whom to ask, and asks until there is an answer. Thread-safe. */
+/**
+ * Sends requests that need no request ID to a region, and retries them until one succeeds or the
+ * deadline expires. Thread-safe.
+ */
 final class RegionRequestSender {
-    private final RegionLocator router;
+    private final RegionLocator locator;
     private final StoreRpcClient stores;
     private final RetryLoop retry;
     private final boolean staleReads;
 
-    /**
-     * @param staleReads whether any replica may answer a read
-     */
-    RegionRequestSender(
-            RegionLocator router, StoreRpcClient stores, RetryLoop retry, boolean staleReads) {
-        this.router = router;
+    /** Creates a sender that sends every request to the region's leader. */
+    RegionRequestSender(RegionLocator locator, StoreRpcClient stores, RetryLoop retry) {
+        this(locator, stores, retry, false);
+    }
+
+    private RegionRequestSender(
+            RegionLocator locator, StoreRpcClient stores, RetryLoop retry, boolean staleReads) {
+        this.locator = locator;
         this.stores = stores;
         this.retry = retry;
         this.staleReads = staleReads;
     }
 
-    /** A request about one key. */
-    <Q, A, R> CompletableFuture<R> onKey(
-            Bytes key,
-            StoreMethod<Q, A> method,
-            Function<Route, Q> request,
-            RetryLoop.ResultMapper<A, R> ending,
-            Deadline deadline) {
-        RetryState attempts = new RetryState(deadline);
-        return retry.run(
-                deadline,
-                turn -> {
-                    attempts.bind(turn);
-                    Route known = router.findCached(key);
-                    return known != null
-                            ? once(known, method, request, attempts)
-                            : router.find(key, deadline)
-                                    .thenCompose(route -> once(route, method, request, attempts));
-                },
-                ending);
+    /** Returns a sender for reads that any replica may serve. */
+    RegionRequestSender stale() {
+        return new RegionRequestSender(locator, stores, retry, true);
     }
 
-    /** Scans a range as far as the region goes that holds its start. */
-    <Q, A, E> CompletableFuture<Page<E>> onStartOf(
-            KeyRange range,
-            StoreMethod<Q, A> method,
-            BiFunction<Route, KeyRange, Q> request,
-            Function<A, Page<E>> page,
-            Deadline deadline) {
-        RetryState attempts = new RetryState(deadline);
-        return retry.run(
-                deadline,
-                turn ->
-                        router.find(range.startInclusive(), deadline)
-                                .thenCompose(route -> {
-                                    KeyRange part = range.intersect(route.range());
-                                    return once(
-                                                    route,
-                                                    method,
-                                                    to -> request.apply(to, part),
-                                                    attempts.bind(turn))
-                                            .thenApply(page)
-                                            .thenApply(got -> goingOn(got, part, range));
-                                }));
-    }
-
-    /** Where a region's part of a range ends, the next region goes on. */
-    private static <E> Page<E> goingOn(Page<E> page, KeyRange part, KeyRange range) {
-        return page.resumeKey() != null || part.endExclusive().equals(range.endExclusive())
-                ? page
-                : new Page<>(page.entries(), part.endExclusive());
-    }
-
-    /** A request about one region. */
-    <Q, A> CompletableFuture<A> onRegion(
-            long regionId,
-            StoreMethod<Q, A> method,
-            Function<Route, Q> request,
-            Deadline deadline) {
-        RetryState attempts = new RetryState(deadline);
-        return retry.run(
-                deadline,
-                turn ->
-                        router.findRegion(regionId, deadline)
-                                .thenCompose(route ->
-                                        once(route, method, request, attempts.bind(turn))));
+    CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
+        Route cached = locator.findCached(key);
+        return cached != null
+                ? CompletableFuture.completedFuture(cached)
+                : retry.<Route, RegionRef>run(
+                        deadline, attempt -> locator.find(key, deadline), route -> route);
     }
 
     /**
-     * One attempt. Fails with a {@link io.flaredb.client.retry.RetryableException} where the
-     * request may be sent again.
+     * Sends a request to the region that contains a key.
      *
-     * @param route to the region's leader
-     * @param request made for the replica that is asked
+     * @param decoder maps the response of each successful attempt
+     * @param resultMapper maps the final result or failure, exactly once
      */
-    <Q, A> CompletableFuture<A> once(
-            Route route,
-            StoreMethod<Q, A> method,
-            Function<Route, Q> request,
-            RetryState attempts) {
-        Route to =
-                staleReads && method.effect() == StoreMethod.Effect.NONE
-                        ? router.anyReplica(route)
-                        : route;
-        return stores.attempt(to, method, request.apply(to), attempts);
+    <Q, R, D, T> CompletableFuture<T> sendByKey(
+            Bytes key,
+            StoreMethod<Q, R> method,
+            Function<RegionRef, Q> request,
+            BiFunction<RegionRef, R, D> decoder,
+            RetryLoop.ResultMapper<D, T> resultMapper,
+            Deadline deadline) {
+        RetryState state = new RetryState(deadline);
+        return retry.run(
+                deadline,
+                attempt -> {
+                    state.bind(attempt);
+                    Route cached = locator.findCached(key);
+                    return cached != null
+                            ? send(cached, method, request, decoder, state)
+                            : locator.find(key, deadline)
+                                    .thenCompose(
+                                            route -> send(route, method, request, decoder, state));
+                },
+                resultMapper);
+    }
+
+    /** Sends a request to the region with the given ID. */
+    <Q, R> CompletableFuture<R> sendByRegionId(
+            long regionId,
+            StoreMethod<Q, R> method,
+            Function<RegionRef, Q> request,
+            Deadline deadline) {
+        RetryState state = new RetryState(deadline);
+        return retry.run(
+                deadline,
+                attempt ->
+                        locator.findRegion(regionId, deadline)
+                                .thenCompose(route ->
+                                        send(
+                                                route,
+                                                method,
+                                                request,
+                                                (region, response) -> response,
+                                                state.bind(attempt))));
+    }
+
+    private <Q, R, D> CompletableFuture<D> send(
+            Route leader,
+            StoreMethod<Q, R> method,
+            Function<RegionRef, Q> request,
+            BiFunction<RegionRef, R, D> decoder,
+            RetryState state) {
+        Route route = staleReads ? locator.anyReplica(leader) : leader;
+        return stores.attempt(route, method, request.apply(route), decoder, state);
     }
 }

@@ -1,149 +1,58 @@
 package io.flaredb.client.remote;
 
-import io.flaredb.client.transport.Way;
-import io.flaredb.proto.kv.BatchCommand;
-import io.flaredb.proto.kv.BatchResponse;
-import io.flaredb.proto.kv.BatchResponse.ResponseCase;
-import io.flaredb.proto.kv.CasBatchRequest;
-import io.flaredb.proto.kv.CasBatchResponse;
-import io.flaredb.proto.kv.CasGetRequest;
-import io.flaredb.proto.kv.CasGetResponse;
-import io.flaredb.proto.kv.CasScanRequest;
-import io.flaredb.proto.kv.CasScanResponse;
-import io.flaredb.proto.kv.CompareAndDeleteRequest;
-import io.flaredb.proto.kv.CompareAndSwapRequest;
-import io.flaredb.proto.kv.CompareAndSwapResponse;
-import io.flaredb.proto.kv.FlareKvGrpc;
-import io.flaredb.proto.kv.RawBatchGetRequest;
-import io.flaredb.proto.kv.RawBatchGetResponse;
-import io.flaredb.proto.kv.RawBatchPutRequest;
-import io.flaredb.proto.kv.RawBatchPutResponse;
-import io.flaredb.proto.kv.RawDeleteRequest;
-import io.flaredb.proto.kv.RawDeleteResponse;
-import io.flaredb.proto.kv.RawGetRequest;
-import io.flaredb.proto.kv.RawGetResponse;
-import io.flaredb.proto.kv.RawPutRequest;
-import io.flaredb.proto.kv.RawPutResponse;
-import io.flaredb.proto.kv.RawScanRequest;
-import io.flaredb.proto.kv.RawScanResponse;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionError;
-import io.flaredb.proto.kv.ResolveWriteRequest;
-import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.grpc.MethodDescriptor;
+import java.util.List;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A method of the store; these here are those on keys.
+ * Describes how the remote client sends and retries one RPC of a store.
  *
- * @param way how its requests travel
- * @param effect what a call may have done when its answer is missing
- * @param regionError the region error of an answer, or null
+ * @param batching the accessors for the batch stream, or null if the RPC is always unary
+ * @param effect what a request may have changed if its response is lost
+ * @param regionError returns the region error of a response, or null
  */
-public record StoreMethod<Q, A>(
-        Way<Q, A> way, Effect effect, Function<A, @Nullable RegionError> regionError) {
+record StoreMethod<Q, R>(
+        MethodDescriptor<Q, R> descriptor,
+        KvMethod.@Nullable Batching<Q, R> batching,
+        Effect effect,
+        Function<R, @Nullable RegionError> regionError) {
+    private static final List<StoreMethod<?, ?>> KV_METHODS =
+            KvMethod.values().stream().<StoreMethod<?, ?>>map(StoreMethod::describe).toList();
 
-    /** Whether a call changes anything. */
+    /** The effect of an RPC, which determines whether it may be retried. */
     enum Effect {
+        /** Always safe to retry. */
         NONE,
-        /** Of keys: answered soon, and safe to repeat under its number. */
+        /** Changes keys. Safe to retry and to hedge with the same request ID. */
         WRITE,
-        /** Of a region: may take long. */
+        /** Changes a region's members or leader. May be slow, and is not retried once sent. */
         CHANGE
     }
 
-    public static final StoreMethod<RawPutRequest, RawPutResponse> RAW_PUT =
-            new StoreMethod<>(
-                    new Way.Together<>(
-                            FlareKvGrpc.getRawPutMethod(),
-                            BatchCommand.Builder::setRawPut,
-                            ResponseCase.RAW_PUT,
-                            BatchResponse::getRawPut),
-                    Effect.WRITE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
+    /** Describes a unary RPC. */
+    StoreMethod(
+            MethodDescriptor<Q, R> descriptor,
+            Effect effect,
+            Function<R, @Nullable RegionError> regionError) {
+        this(descriptor, null, effect, regionError);
+    }
 
-    public static final StoreMethod<RawGetRequest, RawGetResponse> RAW_GET =
-            new StoreMethod<>(
-                    new Way.Together<>(
-                            FlareKvGrpc.getRawGetMethod(),
-                            BatchCommand.Builder::setRawGet,
-                            ResponseCase.RAW_GET,
-                            BatchResponse::getRawGet),
-                    Effect.NONE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
+    /** Returns the description of a key-value RPC. */
+    @SuppressWarnings("unchecked") // the element at a method's ordinal was derived from that method
+    static <Q, R> StoreMethod<Q, R> of(KvMethod<Q, R> method) {
+        return (StoreMethod<Q, R>) KV_METHODS.get(method.ordinal());
+    }
 
-    static final StoreMethod<RawDeleteRequest, RawDeleteResponse> RAW_DELETE =
-            new StoreMethod<>(
-                    new Way.Together<>(
-                            FlareKvGrpc.getRawDeleteMethod(),
-                            BatchCommand.Builder::setRawDelete,
-                            ResponseCase.RAW_DELETE,
-                            BatchResponse::getRawDelete),
-                    Effect.WRITE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
-
-    static final StoreMethod<RawScanRequest, RawScanResponse> RAW_SCAN =
-            new StoreMethod<>(
-                    new Way.Alone<>(FlareKvGrpc.getRawScanMethod()),
-                    Effect.NONE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
-
-    static final StoreMethod<RawBatchGetRequest, RawBatchGetResponse> RAW_BATCH_GET =
-            new StoreMethod<>(
-                    new Way.Alone<>(FlareKvGrpc.getRawBatchGetMethod()),
-                    Effect.NONE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
-
-    static final StoreMethod<RawBatchPutRequest, RawBatchPutResponse> RAW_BATCH_PUT =
-            new StoreMethod<>(
-                    new Way.Alone<>(FlareKvGrpc.getRawBatchPutMethod()),
-                    Effect.WRITE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
-
-    static final StoreMethod<CompareAndSwapRequest, CompareAndSwapResponse> COMPARE_AND_SWAP =
-            new StoreMethod<>(
-                    new Way.Together<>(
-                            FlareKvGrpc.getCompareAndSwapMethod(),
-                            BatchCommand.Builder::setCompareAndSwap,
-                            ResponseCase.COMPARE_AND_SWAP,
-                            BatchResponse::getCompareAndSwap),
-                    Effect.WRITE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
-
-    static final StoreMethod<CompareAndDeleteRequest, CompareAndSwapResponse> COMPARE_AND_DELETE =
-            new StoreMethod<>(
-                    new Way.Together<>(
-                            FlareKvGrpc.getCompareAndDeleteMethod(),
-                            BatchCommand.Builder::setCompareAndDelete,
-                            ResponseCase.COMPARE_AND_DELETE,
-                            BatchResponse::getCompareAndDelete),
-                    Effect.WRITE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
-
-    static final StoreMethod<CasGetRequest, CasGetResponse> CAS_GET =
-            new StoreMethod<>(
-                    new Way.Together<>(
-                            FlareKvGrpc.getCasGetMethod(),
-                            BatchCommand.Builder::setCasGet,
-                            ResponseCase.CAS_GET,
-                            BatchResponse::getCasGet),
-                    Effect.NONE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
-
-    static final StoreMethod<CasBatchRequest, CasBatchResponse> CAS_BATCH =
-            new StoreMethod<>(
-                    new Way.Alone<>(FlareKvGrpc.getCasBatchMethod()),
-                    Effect.WRITE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
-
-    static final StoreMethod<ResolveWriteRequest, ResolveWriteResponse> RESOLVE_WRITE =
-            new StoreMethod<>(
-                    new Way.Alone<>(FlareKvGrpc.getResolveWriteMethod()),
-                    Effect.NONE, // settled is settled, however often it is asked for
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
-
-    static final StoreMethod<CasScanRequest, CasScanResponse> CAS_SCAN =
-            new StoreMethod<>(
-                    new Way.Alone<>(FlareKvGrpc.getCasScanMethod()),
-                    Effect.NONE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
+    private static <Q, R> StoreMethod<Q, R> describe(KvMethod<Q, R> method) {
+        Effect effect =
+                switch (method.kind()) {
+                    case READ, RESOLVE -> Effect.NONE;
+                    case WRITE -> Effect.WRITE;
+                };
+        return new StoreMethod<>(
+                method.descriptor(), method.batching(), effect, method::regionError);
+    }
 }

@@ -12,12 +12,13 @@ import io.flaredb.client.routing.RegionLocator;
 import io.flaredb.client.routing.Route;
 import io.flaredb.client.routing.StoreHealth;
 import io.flaredb.client.session.SessionExpiredException;
+import io.flaredb.client.spi.RegionRef;
 import io.flaredb.client.transport.CallFailedException;
 import io.flaredb.client.transport.ChannelPool;
 import io.flaredb.client.transport.ErrorClassifier;
 import io.flaredb.client.transport.LargeRequestLimiter;
 import io.flaredb.client.transport.UnaryCall;
-import io.flaredb.client.transport.Way;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionError;
 import io.grpc.Status;
 import java.util.Objects;
@@ -25,6 +26,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -51,9 +53,17 @@ final class StoreRpcClient {
         this.timer = timer;
     }
 
-    /** Fails with a {@link RetryableException} where the request may be sent again. */
-    <Q, A> CompletableFuture<A> attempt(
-            Route route, StoreMethod<Q, A> method, Q request, RetryState attempts) {
+    /**
+     * Makes one attempt. Fails with a {@link RetryableException} if the request may be sent again.
+     *
+     * @param decoder maps a successful response; applying it here saves a future stage
+     */
+    <Q, A, T> CompletableFuture<T> attempt(
+            Route route,
+            StoreMethod<Q, A> method,
+            Q request,
+            BiFunction<RegionRef, A, T> decoder,
+            RetryState attempts) {
         long leftNanos = attempts.deadline().remainingNanos();
         if (leftNanos <= 0) { // a caller's function took it all, say: no answer could come in time
             throw new RetryableException("there was no time left to ask " + route.store());
@@ -66,7 +76,8 @@ final class StoreRpcClient {
         long patienceNanos = Math.min(leftNanos, attempts.patienceNanos(bytes + aheadBytes));
         Attempt<Q, A> attempt =
                 new Attempt<>(route, method, request, attempts, leftNanos, patienceNanos);
-        return Futures.started(attempt::start).handle(attempt::ended);
+        return Futures.started(attempt::start)
+                .handle((response, error) -> decoder.apply(route, attempt.ended(response, error)));
     }
 
     /** One attempt, which may go on while the next one is made. */
@@ -107,9 +118,10 @@ final class StoreRpcClient {
                 return channels.largeRequests(route.address())
                         .send(bytes, patienceNanos, timer, this::call);
             }
-            if (method.way() instanceof Way.Together<Q, A> together) {
+            KvMethod.Batching<Q, A> batching = method.batching();
+            if (batching != null) {
                 return channels.commands(route.address())
-                        .send(together, request, patienceNanos, leftNanos, this::isSlow);
+                        .send(batching, request, patienceNanos, leftNanos, this::isSlow);
             }
             return call(patienceNanos);
         }
@@ -118,7 +130,7 @@ final class StoreRpcClient {
             UnaryCall<A> call =
                     UnaryCall.start(
                             channels.to(route.address()),
-                            method.way().descriptor(),
+                            method.descriptor(),
                             request,
                             isPart ? attempts.deadline().remainingNanos() : patienceNanos);
             try {

@@ -1,6 +1,7 @@
 package io.flaredb.client.remote;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.retry.Deadline;
@@ -8,6 +9,9 @@ import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.SingleFlight;
 import io.flaredb.client.session.RequestTicket;
 import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.spi.KvWrite;
+import io.flaredb.client.spi.RegionRef;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import java.util.List;
@@ -15,70 +19,79 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Asks a region what became of one write, until there is an answer, which it keeps. Thread-safe.
- */
+/** Resolves and fences one write whose outcome is unknown, and caches the outcome. Thread-safe. */
 final class WriteResolver
         implements Supplier<CompletableFuture<WriteOutcome>>,
                 RetryLoop.ResultMapper<ResolveWriteResponse, WriteOutcome> {
-    private final RegionRequestSender regions;
+    private final RegionRequestSender leaderSender;
     private final List<Bytes> keys;
-    private final RequestTicket number;
+    private final RequestTicket ticket;
     private final Deadline deadline;
-    private final SingleFlight<WriteOutcome> asking = new SingleFlight<>();
-    private volatile @Nullable WriteOutcome answer;
+    private final SingleFlight<WriteOutcome> lookups = new SingleFlight<>();
+    private volatile @Nullable WriteOutcome outcome;
 
     /**
-     * @param keys of the write, in one region
-     * @param deadline of the write: as much time is there each time this asks
+     * Creates a resolver.
+     *
+     * @param keys see {@link KvWrite#keys}
+     * @param deadline the write's deadline; each lookup gets the same timeout again
      */
     WriteResolver(
-            RegionRequestSender regions,
+            RegionRequestSender leaderSender,
             List<Bytes> keys,
-            RequestTicket number,
+            RequestTicket ticket,
             Deadline deadline) {
-        this.regions = regions;
+        this.leaderSender = leaderSender;
         this.keys = keys;
-        this.number = number;
+        this.ticket = ticket;
         this.deadline = deadline;
     }
 
     @Override
     public CompletableFuture<WriteOutcome> get() {
-        return asking.join(this::ask);
+        return lookups.join(this::lookUp);
     }
 
-    private CompletableFuture<WriteOutcome> ask() {
-        WriteOutcome known = answer; // here: nobody else asks now, and what they learnt is seen
-        if (known != null) {
-            return CompletableFuture.completedFuture(known);
+    private CompletableFuture<WriteOutcome> lookUp() {
+        // Checked inside the single flight, so that the result of the previous lookup is visible.
+        WriteOutcome cached = outcome;
+        if (cached != null) {
+            return CompletableFuture.completedFuture(cached);
         }
-        return regions.onKey(
+        return leaderSender.sendByKey(
                 keys.get(0),
-                StoreMethod.RESOLVE_WRITE,
-                route ->
-                        ResolveWriteRequest.newBuilder()
-                                .setContext(route.context())
-                                .setRequestId(number.id())
-                                .setKey(KvMessageMapper.toProto(keys.get(0)))
-                                .build(),
+                StoreMethod.of(KvMethod.RESOLVE_WRITE),
+                this::request,
+                (region, response) -> response,
                 this,
                 deadline.renewed());
     }
 
+    private ResolveWriteRequest request(RegionRef region) {
+        var request =
+                ResolveWriteRequest.newBuilder()
+                        .setContext(region.context())
+                        .setRequestId(ticket.id());
+        Bytes key = keys.get(0);
+        if (SizeLimits.keyProblem(key.size())
+                == null) { // a range may start at an invalid key, such as the empty one
+            request.setKey(KvMessageMapper.toProto(key));
+        }
+        return request.build();
+    }
+
     @Override
     public WriteOutcome onSuccess(ResolveWriteResponse response) {
-        WriteOutcome resolution = Answers.resolution(keys, response);
-        answer = resolution;
-        number.release();
-        return resolution;
+        WriteOutcome resolved = KvMessageMapper.toOutcome(keys, response);
+        outcome = resolved;
+        ticket.release();
+        return resolved;
     }
 
     @Override
     public OutcomeUnknownException onFailure(Throwable cause) {
         return new OutcomeUnknownException(
-                "the write may have happened, or may still happen; what became of it could not be"
-                        + " found out: "
+                "the write may have happened, or may still happen; resolving its outcome failed: "
                         + cause.getMessage(),
                 cause,
                 this);

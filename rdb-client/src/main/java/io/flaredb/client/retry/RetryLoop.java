@@ -101,6 +101,10 @@ public final class RetryLoop implements AutoCloseable {
         closed = true;
     }
 
+    public boolean isClosed() {
+        return closed;
+    }
+
     /** One operation. Attempts begin one after the other, so fields need no lock. */
     private final class Operation<A, R extends @Nullable Object> implements AttemptContext {
         private final CompletableFuture<R> result = new CompletableFuture<>();

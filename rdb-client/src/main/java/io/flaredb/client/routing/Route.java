@@ -3,6 +3,7 @@ package io.flaredb.client.routing;
 import com.google.common.net.HostAndPort;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.spi.RegionRef;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
@@ -14,7 +15,8 @@ import io.flaredb.proto.meta.RegionEpoch;
  * @param context what each request to the region carries
  */
 public record Route(
-        Region region, KeyRange range, long storeId, HostAndPort address, RegionContext context) {
+        Region region, KeyRange range, long storeId, HostAndPort address, RegionContext context)
+        implements RegionRef {
 
     static Route of(long clusterId, Region region, long storeId, HostAndPort address) {
         RegionContext context =
@@ -26,6 +28,7 @@ public record Route(
         return new Route(region, KvMessageMapper.toRange(region), storeId, address, context);
     }
 
+    @Override
     public long regionId() {
         return region.getId();
     }

@@ -4,25 +4,32 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.CasBatchResult;
+import io.flaredb.client.CasOperation;
+import io.flaredb.client.CasResult;
+import io.flaredb.client.CorruptionException;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.VersionedEntry;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.proto.kv.CasBatchResponse;
+import io.flaredb.proto.kv.CasBatchVersions;
+import io.flaredb.proto.kv.CasCheck;
+import io.flaredb.proto.kv.CasDelete;
+import io.flaredb.proto.kv.CompareAndSwapResponse;
+import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.meta.Region;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 
-/** The API's values to and from protobuf. */
+/** Converts between the types of the API and the protobuf messages of the key-value service. */
 public final class KvMessageMapper {
     private KvMessageMapper() {}
 
-    /** Not a copy: both are immutable. */
+    /** Wraps the bytes without copying them, which is safe because both types are immutable. */
     public static ByteString toProto(Bytes bytes) {
         return UnsafeByteOperations.unsafeWrap(bytes.unsafeArray());
-    }
-
-    public static Bytes toBytes(ByteString wire) {
-        return wire.isEmpty() ? Bytes.EMPTY : Bytes.wrap(wire.toByteArray());
-    }
-
-    public static KeyRange toRange(Region region) {
-        return new KeyRange(toBytes(region.getStartKey()), toBytes(region.getEndKey()));
     }
 
     public static io.flaredb.proto.kv.KeyValue toProto(KeyValue entry) {
@@ -32,12 +39,91 @@ public final class KvMessageMapper {
                 .build();
     }
 
-    public static KeyValue toEntry(io.flaredb.proto.kv.KeyValue wire) {
-        return new KeyValue(toBytes(wire.getKey()), toBytes(wire.getValue()));
+    public static io.flaredb.proto.kv.CasOperation toProto(CasOperation operation) {
+        var message =
+                io.flaredb.proto.kv.CasOperation.newBuilder()
+                        .setKey(toProto(operation.key()))
+                        .setExpectedVersion(operation.expectedVersion());
+        if (operation instanceof CasOperation.Swap swap) {
+            message.setSwap(toProto(swap.value()));
+        } else if (operation instanceof CasOperation.Delete) {
+            message.setDelete(CasDelete.getDefaultInstance());
+        } else {
+            message.setCheck(CasCheck.getDefaultInstance());
+        }
+        return message.build();
     }
 
-    public static VersionedEntry toEntry(io.flaredb.proto.kv.VersionedEntry wire) {
+    public static Bytes toBytes(ByteString bytes) {
+        return bytes.isEmpty() ? Bytes.EMPTY : Bytes.wrap(bytes.toByteArray());
+    }
+
+    public static KeyRange toRange(Region region) {
+        return new KeyRange(toBytes(region.getStartKey()), toBytes(region.getEndKey()));
+    }
+
+    public static KeyValue toEntry(io.flaredb.proto.kv.KeyValue entry) {
+        return new KeyValue(toBytes(entry.getKey()), toBytes(entry.getValue()));
+    }
+
+    public static VersionedEntry toEntry(io.flaredb.proto.kv.VersionedEntry entry) {
         return new VersionedEntry(
-                toBytes(wire.getKey()), wire.getVersion(), toBytes(wire.getValue()));
+                toBytes(entry.getKey()), entry.getVersion(), toBytes(entry.getValue()));
+    }
+
+    public static CasResult toResult(CompareAndSwapResponse response) {
+        return switch (response.getResultCase()) {
+            case SWAPPED -> new CasResult.Swapped(response.getSwapped().getVersion());
+            case CONFLICT -> {
+                var conflict = response.getConflict();
+                yield new CasResult.Conflict(
+                        conflict.getCurrentVersion(),
+                        conflict.hasCurrentValue()
+                                ? Optional.of(toBytes(conflict.getCurrentValue()))
+                                : Optional.empty());
+            }
+            case RESULT_NOT_SET -> throw missingResult();
+        };
+    }
+
+    /** Converts the response to a CAS batch, given the batch's keys in request order. */
+    public static CasBatchResult toResult(List<Bytes> keys, CasBatchResponse response) {
+        return switch (response.getResultCase()) {
+            case SWAPPED -> new CasBatchResult.Swapped(versionsByKey(keys, response.getSwapped()));
+            case CONFLICT ->
+                    new CasBatchResult.Conflict(versionsByKey(keys, response.getConflict()));
+            case RESULT_NOT_SET -> throw missingResult();
+        };
+    }
+
+    private static Map<Bytes, Long> versionsByKey(List<Bytes> keys, CasBatchVersions versions) {
+        if (versions.getVersionsCount() != keys.size()) {
+            throw new CorruptionException(
+                    "the store returned "
+                            + versions.getVersionsCount()
+                            + " versions for a batch of "
+                            + keys.size()
+                            + " keys");
+        }
+        Map<Bytes, Long> byKey = new LinkedHashMap<>();
+        for (int i = 0; i < keys.size(); i++) {
+            byKey.put(keys.get(i), versions.getVersions(i));
+        }
+        return byKey;
+    }
+
+    /** Converts the outcome of a resolved write, given the write's keys in request order. */
+    public static WriteOutcome toOutcome(List<Bytes> keys, ResolveWriteResponse response) {
+        return switch (response.getOutcomeCase()) {
+            case NOT_APPLIED -> new WriteOutcome.NotApplied();
+            case WRITTEN -> new WriteOutcome.Written();
+            case SWAP -> new WriteOutcome.Swap(toResult(response.getSwap()));
+            case BATCH -> new WriteOutcome.Batch(toResult(keys, response.getBatch()));
+            case OUTCOME_NOT_SET -> throw missingResult();
+        };
+    }
+
+    private static CorruptionException missingResult() {
+        return new CorruptionException("the store's response to a write contains no result");
     }
 }

@@ -1,5 +1,6 @@
 package io.flaredb.client.spi;
 
+import io.flaredb.client.CasResult;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
@@ -11,42 +12,50 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** What became of a write, told from how its future ends. */
+/** Derives the {@link WriteOutcome} of a write from its future. */
 public final class WriteOutcomes {
     private WriteOutcomes() {}
 
-    /**
-     * Waits for a write, under way or ended.
-     *
-     * @param done what its answer means
-     * @return fails with an {@link OutcomeUnknownException} only
-     */
-    public static <T extends @Nullable Object> CompletableFuture<WriteOutcome> of(
-            CompletableFuture<T> write, Function<? super T, WriteOutcome> done) {
-        return of(write, done, unknown -> unknown.resolveAsync(Runnable::run));
+    /** Returns the outcome of a successful write that has no result. */
+    public static WriteOutcome written(@Nullable Void unused) {
+        return new WriteOutcome.Written();
+    }
+
+    /** Returns the outcome of a successful write that gave its key this version. */
+    public static WriteOutcome swapped(long version) {
+        return new WriteOutcome.Swap(new CasResult.Swapped(version));
     }
 
     /**
-     * As {@link #of(CompletableFuture, Function)}.
+     * Waits for a write and resolves it if it ends with an unknown outcome.
      *
-     * @param resolve asks further where the write ended without an answer
+     * @param outcome converts the result of a successful write
+     * @return a future that can fail only with {@link OutcomeUnknownException}
+     */
+    public static <T extends @Nullable Object> CompletableFuture<WriteOutcome> of(
+            CompletableFuture<T> write, Function<? super T, WriteOutcome> outcome) {
+        return of(write, outcome, unknown -> unknown.resolveAsync(Runnable::run));
+    }
+
+    /**
+     * Like {@link #of(CompletableFuture, Function)}, with custom handling of an unknown outcome.
      */
     public static <T extends @Nullable Object> CompletableFuture<WriteOutcome> of(
             CompletableFuture<T> write,
-            Function<? super T, WriteOutcome> done,
-            Function<OutcomeUnknownException, CompletableFuture<WriteOutcome>> resolve) {
-        return write.handle((answer, error) ->
+            Function<? super T, WriteOutcome> outcome,
+            Function<OutcomeUnknownException, CompletableFuture<WriteOutcome>> onUnknown) {
+        return write.handle((result, error) ->
                         error == null
-                                ? CompletableFuture.completedFuture(done.apply(answer))
-                                : ofFailure(Futures.unwrap(error), resolve))
+                                ? CompletableFuture.completedFuture(outcome.apply(result))
+                                : ofFailure(Futures.unwrap(error), onUnknown))
                 .thenCompose(Function.identity());
     }
 
     private static CompletableFuture<WriteOutcome> ofFailure(
             Throwable failure,
-            Function<OutcomeUnknownException, CompletableFuture<WriteOutcome>> resolve) {
+            Function<OutcomeUnknownException, CompletableFuture<WriteOutcome>> onUnknown) {
         if (failure instanceof OutcomeUnknownException unknown) {
-            return resolve.apply(unknown);
+            return onUnknown.apply(unknown);
         }
         if (failure instanceof InvalidRequestException
                 || failure instanceof RequestRejectedException
@@ -56,6 +65,6 @@ public final class WriteOutcomes {
         }
         return CompletableFuture.failedFuture(
                 new OutcomeUnknownException(
-                        "what became of the write is not known: " + failure.getMessage(), failure));
+                        "the outcome of the write is unknown: " + failure.getMessage(), failure));
     }
 }

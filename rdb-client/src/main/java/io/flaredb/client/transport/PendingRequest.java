@@ -3,12 +3,13 @@ package io.flaredb.client.transport;
 import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.BatchResponse.ResponseCase;
+import io.flaredb.proto.kv.KvMethod;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
 
 /** One request among those that share a stream, from its making to its end. */
 final class PendingRequest<A> {
-    private final Way.Together<?, A> way;
+    private final KvMethod.Batching<?, A> batching;
     private final BatchCommand wire;
     private final Runnable whenSlow;
     private final long endNanos; // of System.nanoTime
@@ -16,13 +17,13 @@ final class PendingRequest<A> {
     private final CompletableFuture<A> result = new CompletableFuture<>();
 
     private PendingRequest(
-            Way.Together<?, A> way,
+            KvMethod.Batching<?, A> batching,
             BatchCommand wire,
             Runnable whenSlow,
             long patienceNanos,
             long timeoutNanos) {
         long now = System.nanoTime();
-        this.way = way;
+        this.batching = batching;
         this.wire = wire;
         this.whenSlow = whenSlow;
         this.nextNanos = now + patienceNanos;
@@ -34,14 +35,13 @@ final class PendingRequest<A> {
      */
     static <Q, A> PendingRequest<A> of(
             long id,
-            Way.Together<Q, A> way,
+            KvMethod.Batching<Q, A> batching,
             Q request,
             long patienceNanos,
             long timeoutNanos,
             Runnable whenSlow) {
-        BatchCommand.Builder wire = BatchCommand.newBuilder().setId(id);
-        way.packing().accept(wire, request);
-        return new PendingRequest<>(way, wire.build(), whenSlow, patienceNanos, timeoutNanos);
+        return new PendingRequest<>(
+                batching, batching.wrapRequest(id, request), whenSlow, patienceNanos, timeoutNanos);
     }
 
     long id() {
@@ -78,8 +78,9 @@ final class PendingRequest<A> {
     }
 
     void answered(BatchResponse answer) {
-        if (answer.getResponseCase() == way.expected()) {
-            result.complete(way.unpacking().apply(answer));
+        A response = batching.unwrapResponse(answer);
+        if (response != null) {
+            result.complete(response);
         } else if (answer.getResponseCase() == ResponseCase.ERROR) {
             fail(
                     Status.fromCodeValue(answer.getError().getCode())

@@ -1,6 +1,7 @@
 package io.flaredb.client.transport;
 
 import io.flaredb.proto.kv.BatchCommandsRequest;
+import io.flaredb.proto.kv.KvMethod;
 import io.grpc.Channel;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.netty.channel.EventLoop;
@@ -85,14 +86,19 @@ public final class RequestBatcher implements RequestStream.Owner {
      * @throws Error if the caller's stack is full, say; then it was not sent
      */
     public <Q, A> CompletableFuture<A> send(
-            Way.Together<Q, A> way,
+            KvMethod.Batching<Q, A> batching,
             Q request,
             long patienceNanos,
             long timeoutNanos,
             Runnable whenSlow) {
         PendingRequest<A> command =
                 PendingRequest.of(
-                        ids.incrementAndGet(), way, request, patienceNanos, timeoutNanos, whenSlow);
+                        ids.incrementAndGet(),
+                        batching,
+                        request,
+                        patienceNanos,
+                        timeoutNanos,
+                        whenSlow);
         arrived.add(command);
         if (!woken.get() && woken.compareAndSet(false, true)) {
             try {

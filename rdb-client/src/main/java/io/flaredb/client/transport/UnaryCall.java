@@ -36,7 +36,9 @@ public final class UnaryCall<A> implements StreamObserver<A> {
     }
 
     /**
-     * @param timeoutNanos after which it fails with DEADLINE_EXCEEDED
+     * Starts a call.
+     *
+     * @param timeoutNanos the time after which the call fails with DEADLINE_EXCEEDED
      */
     public static <Q, A> UnaryCall<A> start(
             Channel channel, MethodDescriptor<Q, A> method, Q request, long timeoutNanos) {

@@ -8,6 +8,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.ScanOptions;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -104,10 +105,13 @@ class ArgumentValidatorTest {
 
     @Test
     void refusesNumbersOutOfRange() {
-        assertRefused(() -> db.raw().scan(KeyRange.ALL, -1), "limit is -1: allowed are 0 and more");
-        assertRefused(() -> db.cas().scan(KeyRange.ALL, -1), "limit is -1: allowed are 0 and more");
         assertRefused(
-                () -> db.raw().iterate(KeyRange.ALL, -1), "limit is -1: allowed are 0 and more");
+                () -> db.raw().scan(KeyRange.ALL, -1), "limit is -1; it must not be negative");
+        assertRefused(
+                () -> db.cas().scan(KeyRange.ALL, -1), "limit is -1; it must not be negative");
+        assertRefused(
+                () -> db.raw().scan(KeyRange.ALL, ScanOptions.DEFAULT.withLimit(-1)),
+                "limit is -1; it must not be negative");
         assertRefused(() -> db.tso().next(0), "count is 0: allowed are 1 to 262144");
         assertRefused(() -> db.tso().next(262_145), "count is 262145: allowed are 1 to 262144");
     }
@@ -140,6 +144,6 @@ class ArgumentValidatorTest {
         assertThat(db.raw().scan(KeyRange.ALL, 0)).isEmpty();
         assertThat(db.raw().scan(new KeyRange(KEY, KEY), 5)).isEmpty();
         assertThat(db.cas().scan(new KeyRange(VALUE, KEY))).isEmpty();
-        assertThat(db.cas().iterate(KeyRange.ALL, 0)).isEmpty();
+        assertThat(db.cas().scan(KeyRange.ALL, ScanOptions.DEFAULT.withLimit(0))).isEmpty();
     }
 }

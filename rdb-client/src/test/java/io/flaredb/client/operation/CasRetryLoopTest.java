@@ -10,7 +10,6 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.retry.Deadline;
-import io.flaredb.client.spi.Backend;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -27,7 +26,7 @@ class CasRetryLoopTest {
     private static final Bytes VALUE = Bytes.utf8("v");
 
     private static CasRetryLoop patient(
-            Backend backend,
+            CasRetryLoop.KeyAccess backend,
             Timer timer,
             Executor functionThread,
             Function<Optional<Bytes>, Bytes> change) {
@@ -128,13 +127,13 @@ class CasRetryLoopTest {
     }
 
     /** A key that someone else changes just before the first swap, and right after its conflict. */
-    private static final class ChangedWhilePausing extends NoBackend {
+    private static final class ChangedWhilePausing implements CasRetryLoop.KeyAccess {
         private long version = 1;
         private boolean raced;
         private final List<String> readers = new CopyOnWriteArrayList<>();
 
         @Override
-        public CompletableFuture<Optional<VersionedValue>> casGet(Bytes key, Deadline deadline) {
+        public CompletableFuture<Optional<VersionedValue>> get(Bytes key, Deadline deadline) {
             readers.add(Thread.currentThread().getName());
             return CompletableFuture.completedFuture(
                     Optional.of(new VersionedValue(version, VALUE)));
@@ -158,11 +157,11 @@ class CasRetryLoopTest {
     }
 
     /** A key that someone else changes just before each swap. */
-    private static final class AlwaysInConflict extends NoBackend {
+    private static final class AlwaysInConflict implements CasRetryLoop.KeyAccess {
         private long version = 1;
 
         @Override
-        public CompletableFuture<Optional<VersionedValue>> casGet(Bytes key, Deadline deadline) {
+        public CompletableFuture<Optional<VersionedValue>> get(Bytes key, Deadline deadline) {
             return CompletableFuture.completedFuture(
                     Optional.of(new VersionedValue(version, VALUE)));
         }

@@ -117,7 +117,7 @@ class PerKeyUpdateQueueTest {
     }
 
     /** A key whose swaps end when the test says so. */
-    private static final class SlowBackend extends NoBackend {
+    private static final class SlowBackend implements CasRetryLoop.KeyAccess {
         private final AtomicInteger reads = new AtomicInteger();
         private final List<Swap> swaps = new CopyOnWriteArrayList<>();
 
@@ -128,7 +128,7 @@ class PerKeyUpdateQueueTest {
         }
 
         @Override
-        public CompletableFuture<Optional<VersionedValue>> casGet(Bytes key, Deadline deadline) {
+        public CompletableFuture<Optional<VersionedValue>> get(Bytes key, Deadline deadline) {
             reads.incrementAndGet();
             return CompletableFuture.completedFuture(Optional.empty());
         }

@@ -4,10 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.retry.Deadline;
-import io.flaredb.client.spi.Page;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
@@ -16,7 +17,7 @@ import org.junit.jupiter.api.Test;
 
 class ScanPagerTest {
     private static final int PAGES = 100_000;
-    private static final Bytes KEY = Bytes.utf8("k");
+    private static final KeyRange REST = new KeyRange(Bytes.utf8("k"), Bytes.EMPTY);
 
     private final Deadline later = Deadline.after(Duration.ofSeconds(60));
     private int pages;
@@ -24,7 +25,7 @@ class ScanPagerTest {
     /** Page after page of one entry, its number. */
     private Page<Integer> nextPage() {
         pages++;
-        return new Page<>(List.of(pages), pages < PAGES ? KEY : null);
+        return new Page<>(List.of(pages), pages < PAGES ? REST : null);
     }
 
     @Test
@@ -39,6 +40,17 @@ class ScanPagerTest {
                         .join();
 
         assertThat(found).hasSize(PAGES).isSorted();
+    }
+
+    @Test
+    void findsGreatestKeyBelowAnEndKey() {
+        byte[] longest = new byte[SizeLimits.MAX_KEY_BYTES];
+        Arrays.fill(longest, (byte) 0xff);
+        assertThat(ScanPager.lastKeyBefore(Bytes.EMPTY)).isEqualTo(Bytes.of(longest));
+        assertThat(ScanPager.lastKeyBefore(Bytes.of(longest).next())).isEqualTo(Bytes.of(longest));
+        assertThat(ScanPager.lastKeyBefore(Bytes.utf8("k").next())).isEqualTo(Bytes.utf8("k"));
+        longest[0] = 'j';
+        assertThat(ScanPager.lastKeyBefore(Bytes.utf8("k"))).isEqualTo(Bytes.of(longest));
     }
 
     @Test
@@ -62,7 +74,7 @@ class ScanPagerTest {
                 new ScanPager.PagingIterator<>(
                         (range, most) -> {
                             asked.add(most);
-                            return new Page<>(Collections.nCopies(most, 0), KEY);
+                            return new Page<>(Collections.nCopies(most, 0), REST);
                         },
                         KeyRange.ALL,
                         limit);

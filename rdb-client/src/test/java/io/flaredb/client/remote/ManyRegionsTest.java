@@ -16,6 +16,7 @@ import io.flaredb.client.KeyValue;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RegionInfo;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.ScanOptions;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.scripted.ScriptedRequests;
 import io.flaredb.client.scripted.ScriptedServer;
@@ -151,7 +152,7 @@ class ManyRegionsTest extends SingleStoreFixture {
 
         assertThatThrownBy(() -> db.raw().batchGet(List.of(key("a"))))
                 .isInstanceOf(CorruptionException.class)
-                .hasMessageContaining("was asked for 1 keys and says it did 0");
+                .hasMessageContaining("reported reading 0 of 1 requested keys");
     }
 
     @Test
@@ -188,7 +189,7 @@ class ManyRegionsTest extends SingleStoreFixture {
         assertThatThrownBy(() -> db.raw().batchPut(alphabet()))
                 .isInstanceOf(OutcomeUnknownException.class)
                 .hasMessage(
-                        "the batch was written in part, in 2 of 3 regions: store 1 at "
+                        "the write succeeded in only 2 of 3 regions: store 1 at "
                                 + storeServer.address()
                                 + " refuses writes: disk full")
                 .isInstanceOfSatisfying(
@@ -218,7 +219,7 @@ class ManyRegionsTest extends SingleStoreFixture {
         OutcomeUnknownException unknown =
                 catchThrowableOfType(
                         OutcomeUnknownException.class, () -> db.raw().batchPut(alphabet()));
-        assertThat(unknown).hasMessageStartingWith("the batch was written in part, in 2 of 3");
+        assertThat(unknown).hasMessageStartingWith("the write succeeded in only 2 of 3");
         store.fromNowOn(new Step.Answer());
 
         assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Written());
@@ -264,8 +265,8 @@ class ManyRegionsTest extends SingleStoreFixture {
         assertThatThrownBy(() -> db.cas().batch(batch))
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessage(
-                        "batch has keys of several regions: key \"a\" is in region 1, key \"q\" in"
-                                + " region 3: allowed are keys of one region");
+                        "batch spans regions: key \"a\" is in region 1, key \"q\" in"
+                                + " region 3; all keys must be in one region");
         assertThat(store.calls() + other.calls()).isZero();
     }
 
@@ -322,7 +323,7 @@ class ManyRegionsTest extends SingleStoreFixture {
     void asksForNoMoreEntriesThanAreWanted() {
         db.raw().batchPut(alphabet());
 
-        assertThat(db.raw().iterate(KeyRange.ALL, 9)).hasSize(9);
+        assertThat(db.raw().scan(KeyRange.ALL, ScanOptions.DEFAULT.withLimit(9))).hasSize(9);
 
         assertThat(store.scanLimits).containsExactly(9);
         assertThat(other.scanLimits).containsExactly(2);

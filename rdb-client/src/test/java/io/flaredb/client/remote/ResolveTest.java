@@ -148,7 +148,7 @@ class ResolveTest extends SingleStoreFixture {
 
         OutcomeUnknownException still = unknown(NEVER_ARRIVES, unknown::resolve);
 
-        assertThat(still).hasMessageContaining("could not be found out: store 1 at ");
+        assertThat(still).hasMessageContaining("resolving its outcome failed: store 1 at ");
         assertThat(still.resolve()).isEqualTo(new WriteOutcome.Written());
         assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Written());
     }

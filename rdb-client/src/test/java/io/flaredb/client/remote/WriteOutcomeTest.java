@@ -51,7 +51,14 @@ class WriteOutcomeTest extends SingleStoreFixture {
     @ParameterizedTest
     @EnumSource(
             value = Status.Code.class,
-            names = {"OK", "INVALID_ARGUMENT", "FAILED_PRECONDITION", "UNIMPLEMENTED"},
+            names = {
+                "OK",
+                "INVALID_ARGUMENT",
+                "FAILED_PRECONDITION",
+                "UNIMPLEMENTED",
+                "PERMISSION_DENIED",
+                "UNAUTHENTICATED"
+            },
             mode = EnumSource.Mode.EXCLUDE)
     void repeatsASentWriteUnderItsNumber(Status.Code code) {
         store.then(new Step.ApplyAndFail(code.toStatus().withDescription("lost")));

@@ -13,8 +13,11 @@ import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
+import io.flaredb.proto.kv.DeleteRangeRequest;
+import io.flaredb.proto.kv.DeleteRangeResponse;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.KeyValue;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawBatchGetRequest;
 import io.flaredb.proto.kv.RawBatchGetResponse;
 import io.flaredb.proto.kv.RawBatchPutRequest;
@@ -238,6 +241,25 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
     }
 
     @Override
+    public void rawDeleteRange(
+            DeleteRangeRequest request, StreamObserver<DeleteRangeResponse> out) {
+        KeyRange range =
+                new KeyRange(
+                        KvMessageMapper.toBytes(request.getStartKey()),
+                        KvMessageMapper.toBytes(request.getEndKey()));
+        serve(
+                request.getContext(),
+                request.getRequestId(),
+                out,
+                KvMethod.RAW_DELETE_RANGE::errorResponse,
+                () -> {
+                    raw.keySet().removeIf(range::contains);
+                    return DeleteRangeResponse.getDefaultInstance();
+                },
+                duplicate -> duplicate);
+    }
+
+    @Override
     public void rawGet(RawGetRequest request, StreamObserver<RawGetResponse> out) {
         serve(
                 request.getContext(),
@@ -266,13 +288,16 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
                                     KvMessageMapper.toBytes(request.getStartKey()),
                                     KvMessageMapper.toBytes(request.getEndKey()));
                     RawScanResponse.Builder response = RawScanResponse.newBuilder();
-                    for (var entry : raw.entrySet()) {
+                    for (var entry :
+                            (request.getReverse() ? raw.descendingMap() : raw).entrySet()) {
                         if (!range.contains(entry.getKey())) {
                             continue;
                         }
                         if (response.getEntriesCount()
                                 == Math.min(answerEntries, request.getLimit())) {
-                            response.setResumeKey(KvMessageMapper.toProto(entry.getKey()));
+                            Bytes resumeKey =
+                                    request.getReverse() ? entry.getKey().next() : entry.getKey();
+                            response.setResumeKey(KvMessageMapper.toProto(resumeKey));
                             break;
                         }
                         response.addEntries(keyValue(entry.getKey(), entry.getValue()));

@@ -7,11 +7,11 @@ import static org.awaitility.Awaitility.await;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.concurrent.Futures;
-import io.flaredb.client.remote.StoreMethod;
 import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.ScriptedStore;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.client.scripted.SingleStoreFixture;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawGetResponse;
 import io.flaredb.proto.kv.RawPutRequest;
@@ -24,6 +24,7 @@ import io.grpc.netty.shaded.io.netty.channel.DefaultEventLoop;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -58,20 +59,20 @@ class RequestBatcherTest {
     }
 
     private CompletableFuture<RawPutResponse> put(String key, long timeoutNanos) {
-        var way = (Way.Together<RawPutRequest, RawPutResponse>) StoreMethod.RAW_PUT.way();
+        var batching = Objects.requireNonNull(KvMethod.RAW_PUT.batching());
         RawPutRequest request =
                 RawPutRequest.newBuilder()
                         .setRequestId(RequestId.newBuilder().setSequence(++sequence))
                         .setKey(ByteString.copyFromUtf8(key))
                         .build();
-        return queue.send(way, request, timeoutNanos, timeoutNanos, () -> {});
+        return queue.send(batching, request, timeoutNanos, timeoutNanos, () -> {});
     }
 
     private CompletableFuture<RawGetResponse> get(String key) {
-        var way = (Way.Together<RawGetRequest, RawGetResponse>) StoreMethod.RAW_GET.way();
+        var batching = Objects.requireNonNull(KvMethod.RAW_GET.batching());
         RawGetRequest request =
                 RawGetRequest.newBuilder().setKey(ByteString.copyFromUtf8(key)).build();
-        return queue.send(way, request, LONG_NANOS, LONG_NANOS, () -> {});
+        return queue.send(batching, request, LONG_NANOS, LONG_NANOS, () -> {});
     }
 
     /** Sends while the event loop is busy with an answer's dependent. */

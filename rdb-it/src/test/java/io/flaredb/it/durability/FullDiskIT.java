@@ -131,7 +131,7 @@ class FullDiskIT {
             RequestRejectedException rejected = writeUntilRejected(db, acknowledged);
 
             assertThat(rejected)
-                    .hasMessageStartingWith("the embedded store refuses writes: ")
+                    .hasMessageStartingWith("the embedded store rejects writes: ")
                     .hasMessageContaining("disk");
             assertThat(acknowledged).isNotEmpty();
             assertAllReadable(db, acknowledged);

@@ -19,6 +19,10 @@ import java.util.function.Function;
  * Thread-safe.
  */
 final class WriteHandler {
+    /** An empty request ID means the same as an absent one. The embedded store sends it. */
+    private static final io.flaredb.proto.kv.RequestId NO_ID =
+            io.flaredb.proto.kv.RequestId.getDefaultInstance();
+
     private final StorageEngine engine;
     private final RegionRouter router;
     private final WriteAdmission admission;
@@ -35,7 +39,7 @@ final class WriteHandler {
                 target,
                 write.scope(),
                 region ->
-                        write.id() == null
+                        write.id() == null || write.id().equals(NO_ID)
                                 ? new RaftCommand.Write(write.command())
                                 : new RaftCommand.IdempotentWrite(
                                         requestId(region, write.id()),

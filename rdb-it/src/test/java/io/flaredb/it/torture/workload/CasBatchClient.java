@@ -154,6 +154,7 @@ final class CasBatchClient {
             case WriteOutcome.NotApplied notDone -> new Result.NoEffect<>();
             case WriteOutcome.Written written -> throw unexpected(written);
             case WriteOutcome.PartiallyWritten part -> throw unexpected(part);
+            case WriteOutcome.PartiallyDeleted part -> throw unexpected(part);
             case WriteOutcome.Swap swap -> throw unexpected(swap);
         };
     }

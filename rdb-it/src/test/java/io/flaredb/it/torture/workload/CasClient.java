@@ -118,6 +118,7 @@ final class CasClient {
             case WriteOutcome.NotApplied notDone -> new Result.NoEffect<>();
             case WriteOutcome.Written written -> throw unexpected(written);
             case WriteOutcome.PartiallyWritten part -> throw unexpected(part);
+            case WriteOutcome.PartiallyDeleted part -> throw unexpected(part);
             case WriteOutcome.Batch batch -> throw unexpected(batch);
         };
     }

@@ -133,6 +133,7 @@ final class RawClient {
             case WriteOutcome.Written written -> new Result.Completed<>(new Output.Done());
             case WriteOutcome.NotApplied notDone -> new Result.NoEffect<>();
             case WriteOutcome.PartiallyWritten part -> throw unexpected(part);
+            case WriteOutcome.PartiallyDeleted part -> throw unexpected(part);
             case WriteOutcome.Swap swap -> throw unexpected(swap);
             case WriteOutcome.Batch batch -> throw unexpected(batch);
         };

@@ -1,0 +1,42 @@
+package io.flaredb.client.remote;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.spi.KvWrite;
+import io.flaredb.client.spi.RegionRef;
+import io.flaredb.proto.kv.KvMethod;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Sends key-value requests to the stores of a cluster over gRPC. Thread-safe. */
+record RemoteKvSender(RegionRequestSender reader, IdempotentWriter writer) implements KvSender {
+    @Override
+    public KvSender stale() {
+        return new RemoteKvSender(reader.stale(), writer);
+    }
+
+    @Override
+    public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
+        return reader.locate(key, deadline);
+    }
+
+    @Override
+    public <Q, R, T> CompletableFuture<T> read(
+            KvMethod<Q, R> method,
+            Bytes key,
+            Function<RegionRef, Q> request,
+            BiFunction<RegionRef, R, T> result,
+            Deadline deadline) {
+        return reader.sendByKey(
+                key, StoreMethod.of(method), request, result, decoded -> decoded, deadline);
+    }
+
+    @Override
+    public <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
+            KvWrite<Q, R, T> write, Deadline deadline) {
+        return writer.write(write, deadline);
+    }
+}

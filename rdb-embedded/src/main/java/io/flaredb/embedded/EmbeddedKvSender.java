@@ -1,0 +1,238 @@
+package io.flaredb.embedded;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.retry.RetryLoop;
+import io.flaredb.client.retry.RetryableException;
+import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.spi.KvWrite;
+import io.flaredb.client.spi.RegionRef;
+import io.flaredb.client.spi.WriteOutcomes;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RegionError;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.request.CallerIdentity;
+import io.flaredb.server.request.KvHandler;
+import io.flaredb.server.request.RequestContext;
+import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.request.Responder;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Passes key-value requests to the {@link KvHandler} of an embedded store, enforces their deadlines
+ * and retries them while the store is busy. Thread-safe.
+ *
+ * <p>A response cannot be lost inside one process, so writes need no deduplication and carry the
+ * empty request ID. A write that misses its deadline continues, and resolving it waits for its
+ * response.
+ */
+final class EmbeddedKvSender implements KvSender {
+    private record Context(boolean mayBlockCallingThread) implements RequestContext {
+        static final Context BLOCKING = new Context(true);
+        static final Context NON_BLOCKING = new Context(false);
+
+        @Override
+        public CallerIdentity caller() {
+            return CallerIdentity.EMBEDDED;
+        }
+    }
+
+    private record LocalRegion(long regionId, KeyRange range, RegionContext context)
+            implements RegionRef {}
+
+    private final StoreNode node;
+    private final FatalErrorLatch fatal;
+    private final RetryLoop retry;
+    private final boolean readsOnCallingThread;
+
+    EmbeddedKvSender(StoreNode node, FatalErrorLatch fatal, RetryLoop retry) {
+        this(node, fatal, retry, false);
+    }
+
+    private EmbeddedKvSender(
+            StoreNode node, FatalErrorLatch fatal, RetryLoop retry, boolean readsOnCallingThread) {
+        this.node = node;
+        this.fatal = fatal;
+        this.retry = retry;
+        this.readsOnCallingThread = readsOnCallingThread;
+    }
+
+    @Override
+    public KvSender forBlockingCallers() {
+        return new EmbeddedKvSender(node, fatal, retry, true);
+    }
+
+    @Override
+    public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
+        return retry.run(deadline, () -> CompletableFuture.completedFuture(regionOf(key)));
+    }
+
+    private RegionRef regionOf(Bytes key) {
+        fatal.check();
+        RegionPeer peer;
+        try {
+            peer = node.regionOf(key);
+        } catch (RegionException e) {
+            throw unlessClosed(EmbeddedErrorMapper.ofRegionError(e.error()));
+        }
+        long regionId = peer.id().value();
+        return new LocalRegion(
+                regionId,
+                peer.range(),
+                RegionContext.newBuilder()
+                        .setRegionId(regionId)
+                        .setRegionEpoch(peer.descriptor().getEpoch())
+                        .build());
+    }
+
+    private RuntimeException unlessClosed(RuntimeException failure) {
+        return retry.isClosed() ? RetryLoop.clientClosed() : failure;
+    }
+
+    @Override
+    public <Q, R, T> CompletableFuture<T> read(
+            KvMethod<Q, R> method,
+            Bytes key,
+            Function<RegionRef, Q> request,
+            BiFunction<RegionRef, R, T> result,
+            Deadline deadline) {
+        // Only the first attempt may block. A retry starts on the shared timer thread.
+        AtomicBoolean mayBlock = new AtomicBoolean(readsOnCallingThread);
+        return retry.run(
+                deadline,
+                () -> {
+                    RegionRef region = regionOf(key);
+                    Context context =
+                            mayBlock.getAndSet(false) ? Context.BLOCKING : Context.NON_BLOCKING;
+                    // Nothing can abort a read on the calling thread, so check before each page.
+                    if (deadline.isExpired()) {
+                        throw EmbeddedErrorMapper.readTimedOut();
+                    }
+                    if (context.mayBlockCallingThread() && Thread.currentThread().isInterrupted()) {
+                        throw new UnavailableException("interrupted while waiting for the answer");
+                    }
+                    CompletableFuture<T> read =
+                            execute(
+                                    method,
+                                    request.apply(region),
+                                    context,
+                                    response -> result.apply(region, response));
+                    return read.isDone()
+                            ? read
+                            : withTimeout(read, deadline, EmbeddedErrorMapper::readTimedOut);
+                });
+    }
+
+    @Override
+    public <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
+            KvWrite<Q, R, T> write, Deadline deadline) {
+        return retry.run(
+                deadline,
+                () -> {
+                    RegionRef region = regionOf(write.routingKey());
+                    if (deadline
+                            .isExpired()) { // for example, the function of an update used up the
+                                            // time
+                        throw new RetryableException("there was no time left to write");
+                    }
+                    Q request = write.request().apply(region, RequestId.getDefaultInstance());
+                    return awaitWrite(
+                            execute(write.method(), request, Context.NON_BLOCKING, write.result()),
+                            write.outcome(),
+                            deadline);
+                });
+    }
+
+    private static <T extends @Nullable Object> CompletableFuture<T> awaitWrite(
+            CompletableFuture<T> write, Function<T, WriteOutcome> outcome, Deadline deadline) {
+        // The timeout applies to a copy, so that the write can be awaited again.
+        return withTimeout(
+                write.copy(),
+                deadline,
+                () ->
+                        EmbeddedErrorMapper.writeTimedOut(() ->
+                                WriteOutcomes.of(
+                                        awaitWrite(write, outcome, deadline.renewed()),
+                                        outcome,
+                                        CompletableFuture::failedFuture)));
+    }
+
+    private static <T extends @Nullable Object> CompletableFuture<T> withTimeout(
+            CompletableFuture<T> future, Deadline deadline, Supplier<RuntimeException> onTimeout) {
+        return future.orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
+                .exceptionally(error -> {
+                    throw error instanceof TimeoutException
+                            ? onTimeout.get()
+                            : new CompletionException(Futures.unwrap(error));
+                });
+    }
+
+    private <Q, R, T extends @Nullable Object> CompletableFuture<T> execute(
+            KvMethod<Q, R> method, Q request, Context context, Function<R, T> result) {
+        FutureResponder<R, T> responder = new FutureResponder<>(method, result);
+        try {
+            node.handler().execute(method, request, context, responder);
+        } catch (RuntimeException | Error e) { // a write may already have been proposed
+            responder.fail(RequestFailure.of(e));
+        }
+        return responder.future;
+    }
+
+    /**
+     * Completes a future with the mapped response, or with the exception that the client expects.
+     */
+    private final class FutureResponder<R, T extends @Nullable Object> implements Responder<R> {
+        private final CompletableFuture<T> future = new CompletableFuture<>();
+        private final KvMethod<?, R> method;
+        private final Function<R, T> result;
+
+        FutureResponder(KvMethod<?, R> method, Function<R, T> result) {
+            this.method = method;
+            this.result = result;
+        }
+
+        @Override
+        public void respond(R response) {
+            RegionError error = method.regionError(response);
+            if (error != null) {
+                future.completeExceptionally(
+                        unlessClosed(EmbeddedErrorMapper.ofRegionError(error)));
+                return;
+            }
+            try {
+                future.complete(result.apply(response));
+            } catch (RuntimeException | Error e) {
+                future.completeExceptionally(e);
+            }
+        }
+
+        @Override
+        public void fail(RequestFailure failure) {
+            if (method.kind() == KvMethod.Kind.WRITE) {
+                future.completeExceptionally(EmbeddedErrorMapper.ofWrite(failure));
+                return;
+            }
+            // Stop the store before the caller can start another operation.
+            if (failure.code() == RequestFailure.Code.DATA_LOSS && failure.cause() != null) {
+                fatal.accept(failure.cause());
+            }
+            future.completeExceptionally(unlessClosed(EmbeddedErrorMapper.ofRead(failure)));
+        }
+    }
+}

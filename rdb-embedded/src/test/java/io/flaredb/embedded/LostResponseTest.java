@@ -1,0 +1,88 @@
+package io.flaredb.embedded;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.KeyValue;
+import io.flaredb.client.VersionedEntry;
+import io.flaredb.client.VersionedValue;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** A real store applies a write once when its response is lost and the client retries. */
+class LostResponseTest {
+    private static final Bytes KEY = Bytes.utf8("k");
+    private static final Bytes VALUE = Bytes.utf8("v");
+
+    /** Too large for the batch stream, which the proxy does not forward. */
+    private static final Bytes LARGE_VALUE = Bytes.wrap(new byte[64 * 1024]);
+
+    @TempDir Path dataDir;
+    private LocalCluster cluster;
+    private FlareDb direct;
+    private LossyProxy proxy;
+    private FlareDb proxied;
+
+    @BeforeEach
+    void start() throws IOException {
+        cluster = LocalCluster.start(dataDir);
+        direct = FlareDb.connect(cluster.placementAddress(), FlareDbContract.OPTIONS);
+        direct.raw().put(Bytes.utf8("old"), VALUE);
+        direct.cas().put(Bytes.utf8("old"), VALUE);
+        proxy =
+                new LossyProxy(
+                        cluster.placementAddress(), direct.cluster().stores().getFirst().address());
+        proxied = FlareDb.connect(proxy.address(), FlareDbContract.OPTIONS);
+    }
+
+    @AfterEach
+    void stop() {
+        proxied.close();
+        proxy.close();
+        direct.close();
+        cluster.close();
+    }
+
+    @Test
+    void retriedRawRangeDeleteKeepsKeyWrittenAfterFirstAttempt() {
+        CompletableFuture<Void> written = new CompletableFuture<>();
+        proxy.dropNextWriteResponse(() -> {
+            direct.raw().put(KEY, VALUE);
+            written.complete(null);
+        });
+
+        proxied.raw().deleteRange(KeyRange.ALL);
+
+        written.join(); // a hedged attempt may have finished first
+        assertThat(direct.raw().scan(KeyRange.ALL)).extracting(KeyValue::key).containsExactly(KEY);
+    }
+
+    @Test
+    void retriedCasRangeDeleteKeepsKeyWrittenAfterFirstAttempt() {
+        CompletableFuture<Long> written = new CompletableFuture<>();
+        proxy.dropNextWriteResponse(() -> written.complete(direct.cas().put(KEY, VALUE)));
+
+        proxied.cas().deleteRange(KeyRange.ALL);
+
+        VersionedEntry expected = new VersionedEntry(KEY, written.join(), VALUE);
+        assertThat(direct.cas().scan(KeyRange.ALL)).containsExactly(expected);
+    }
+
+    @Test
+    void retriedUnconditionalPutReturnsOriginalVersionAndKeepsLaterWrite() {
+        CompletableFuture<Long> overwritten = new CompletableFuture<>();
+        proxy.dropNextWriteResponse(() -> overwritten.complete(direct.cas().put(KEY, VALUE)));
+
+        long version = proxied.cas().put(KEY, LARGE_VALUE);
+
+        assertThat(overwritten.join()).isEqualTo(version + 1);
+        assertThat(direct.cas().get(KEY)).contains(new VersionedValue(version + 1, VALUE));
+    }
+}
