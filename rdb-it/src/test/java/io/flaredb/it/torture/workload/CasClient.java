@@ -54,8 +54,17 @@ final class CasClient {
             batch.step();
         } else if (choice < 35) {
             get(key);
-        } else if (choice < 85) {
-            String value = "c" + number + "." + writes++;
+        } else if (choice < 38) {
+            deleteRange(keys.randomAdjacent(random));
+        } else if (choice < 43) {
+            String value = nextValue();
+            write(
+                    OperationStats.Kind.CAS_OVERWRITE,
+                    key,
+                    new Input.Overwrite(value),
+                    () -> new CasResult.Swapped(cas.put(key.bytes(), Bytes.utf8(value))));
+        } else if (choice < 88) {
+            String value = nextValue();
             long expected = key.guessedVersion(random);
             write(
                     OperationStats.Kind.CAS_PUT,
@@ -87,6 +96,26 @@ final class CasClient {
             call.returned(
                     found.<Output>map(it -> new Output.Found(it.version(), text(it.value())))
                             .orElseGet(Output.Absent::new));
+        }
+    }
+
+    private String nextValue() {
+        return "c" + number + "." + writes++;
+    }
+
+    /** Deletes a range, which the checker sees as concurrent single-key deletes. */
+    private void deleteRange(List<WorkloadKey> adjacent) {
+        List<Call<Input, Output>> calls =
+                adjacent.stream()
+                        .map(key -> recorder.call(number, key.name(), new Input.RangeDelete()))
+                        .toList();
+        if (executor.executeWrite(
+                OperationStats.Kind.CAS_DELETE_RANGE,
+                adjacent,
+                calls,
+                () -> cas.deleteRange(KeyPool.rangeOf(adjacent)))) {
+            adjacent.forEach(key -> key.sawVersion(0));
+            calls.forEach(call -> call.returned(new Output.Swapped(0)));
         }
     }
 

@@ -92,6 +92,38 @@ final class OperationExecutor {
         }
     }
 
+    /**
+     * Runs a write that returns no result, like {@link #execute}, and returns whether it is known
+     * to have been applied.
+     */
+    boolean executeWrite(
+            OperationStats.Kind kind,
+            List<WorkloadKey> keys,
+            List<? extends Call<?, ?>> calls,
+            Runnable write) {
+        Supplier<WriteOutcome> operation =
+                () -> {
+                    write.run();
+                    return new WriteOutcome.Written();
+                };
+        return execute(kind, keys, calls, operation, OperationExecutor::fromResolvedWrite)
+                instanceof Result.Completed;
+    }
+
+    /** Every write stays within one region, so a partial result is an error. */
+    private static Result<WriteOutcome> fromResolvedWrite(WriteOutcome outcome) {
+        return switch (outcome) {
+            case WriteOutcome.Written _ -> new Result.Completed<>(outcome);
+            case WriteOutcome.NotApplied _ -> new Result.NoEffect<>();
+            case WriteOutcome.PartiallyWritten _,
+                    WriteOutcome.PartiallyDeleted _,
+                    WriteOutcome.Swap _,
+                    WriteOutcome.Batch _ ->
+                    throw new IllegalStateException(
+                            "a write without a result resolved to " + outcome);
+        };
+    }
+
     private <A> Result<A> resolve(
             OutcomeUnknownException outcome,
             OperationStats.Kind kind,

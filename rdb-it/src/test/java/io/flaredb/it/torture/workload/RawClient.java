@@ -2,7 +2,6 @@ package io.flaredb.it.torture.workload;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.RawKv;
-import io.flaredb.client.WriteOutcome;
 import io.flaredb.it.history.Recorder;
 import io.flaredb.it.history.Recorder.Call;
 import io.flaredb.it.history.model.RawRegister.Input;
@@ -50,8 +49,10 @@ final class RawClient {
             get(keys.any(random));
         } else if (choice < 80) {
             put(keys.any(random));
-        } else if (choice < 90) {
+        } else if (choice < 87) {
             delete(keys.any(random));
+        } else if (choice < 90) {
+            deleteRange(keys.randomAdjacent(random));
         } else {
             putAll(keys.randomGroup(random));
         }
@@ -103,6 +104,17 @@ final class RawClient {
         write(OperationStats.Kind.RAW_BATCH, group, calls, () -> raw.batchPut(entries));
     }
 
+    /** Deletes a range, which the checker sees as concurrent single-key deletes. */
+    private void deleteRange(List<WorkloadKey> adjacent) {
+        write(
+                OperationStats.Kind.RAW_DELETE_RANGE,
+                adjacent,
+                adjacent.stream()
+                        .map(key -> recorder.call(number, key.name(), new Input.Delete()))
+                        .toList(),
+                () -> raw.deleteRange(KeyPool.rangeOf(adjacent)));
+    }
+
     private String nextValue() {
         return "r" + number + "." + writes++;
     }
@@ -112,34 +124,8 @@ final class RawClient {
             List<WorkloadKey> group,
             List<Call<Input, Output>> calls,
             Runnable operation) {
-        Result<Output.Done> result =
-                executor.execute(
-                        kind,
-                        group,
-                        calls,
-                        () -> {
-                            operation.run();
-                            return new Output.Done();
-                        },
-                        RawClient::fromResolved);
-        if (result instanceof Result.Completed<Output.Done>(var done)) {
-            calls.forEach(call -> call.returned(done));
+        if (executor.executeWrite(kind, group, calls, operation)) {
+            calls.forEach(call -> call.returned(new Output.Done()));
         }
-    }
-
-    /** Every write stays within one region, so a partial result is an error. */
-    private static Result<Output.Done> fromResolved(WriteOutcome resolution) {
-        return switch (resolution) {
-            case WriteOutcome.Written written -> new Result.Completed<>(new Output.Done());
-            case WriteOutcome.NotApplied notDone -> new Result.NoEffect<>();
-            case WriteOutcome.PartiallyWritten part -> throw unexpected(part);
-            case WriteOutcome.PartiallyDeleted part -> throw unexpected(part);
-            case WriteOutcome.Swap swap -> throw unexpected(swap);
-            case WriteOutcome.Batch batch -> throw unexpected(batch);
-        };
-    }
-
-    private static IllegalStateException unexpected(WriteOutcome resolution) {
-        return new IllegalStateException("a raw write resolved to " + resolution);
     }
 }

@@ -8,6 +8,7 @@ import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.ScanOptions;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
@@ -120,7 +121,11 @@ public final class StaticDataSet {
         try {
             List<Item> found =
                     switch (choice) {
-                        case 0, 2 -> scanVersioned(db, keys);
+                        case 0 -> scanVersioned(db, keys);
+                        case 2 ->
+                                random.nextBoolean()
+                                        ? reverseScanVersioned(db, keys).reversed()
+                                        : batchGetVersioned(db, keys);
                         case 1 -> random.nextBoolean() ? scanRaw(db, keys) : batchGet(db, keys);
                         default ->
                                 versioned
@@ -169,8 +174,12 @@ public final class StaticDataSet {
     }
 
     private static List<Item> scanVersioned(FlareDb db, List<Bytes> keys) {
+        return versionedItems(db.cas().scan(range(keys)));
+    }
+
+    private static List<Item> versionedItems(Iterable<VersionedEntry> entries) {
         List<Item> found = new ArrayList<>();
-        for (VersionedEntry entry : db.cas().scan(range(keys))) {
+        for (VersionedEntry entry : entries) {
             found.add(new Item(entry.key(), new VersionedValue(entry.version(), entry.value())));
         }
         return found;
@@ -178,6 +187,16 @@ public final class StaticDataSet {
 
     private static List<Item> batchGet(FlareDb db, List<Bytes> keys) {
         return db.raw().batchGet(keys).entrySet().stream()
+                .map(entry -> new Item(entry.getKey(), entry.getValue()))
+                .toList();
+    }
+
+    private static List<Item> reverseScanVersioned(FlareDb db, List<Bytes> keys) {
+        return versionedItems(db.cas().scan(range(keys), ScanOptions.DEFAULT.withReverse(true)));
+    }
+
+    private static List<Item> batchGetVersioned(FlareDb db, List<Bytes> keys) {
+        return db.cas().batchGet(keys).entrySet().stream()
                 .map(entry -> new Item(entry.getKey(), entry.getValue()))
                 .toList();
     }
