@@ -54,8 +54,8 @@ public final class BatchingExecutor implements Executor {
         List<Runnable> queues = new ArrayList<>();
         try {
             RaftScheduler.collect(task, queues);
-            // Even if the task fails: a queue that is marked as scheduled is never scheduled again.
         } finally {
+            // Even if the task fails: a queue that is marked as scheduled is never scheduled again.
             if (queues.size() == 1 && !batches.isBusy()) {
                 RaftScheduler.run(queues.get(0));
             } else if (!queues.isEmpty()) {

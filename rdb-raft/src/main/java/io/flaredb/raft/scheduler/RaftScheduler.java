@@ -185,8 +185,8 @@ public final class RaftScheduler {
         try {
             RETRY_EXECUTOR.execute(RaftScheduler::wake);
             LOG.error("failed to start or wake a Raft worker thread; retrying", cause);
-            // The retry could not be scheduled either. The watchdog will find the ready tasks.
         } catch (Error e) {
+            // The retry could not be scheduled either. The watchdog will find the ready tasks.
         }
     }
 

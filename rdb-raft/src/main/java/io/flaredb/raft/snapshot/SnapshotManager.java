@@ -209,8 +209,8 @@ public final class SnapshotManager implements SnapshotStorage {
                     : new MetadataSnapshot.Reader(
                             new MetadataSnapshot.Location(
                                     fetcher.self(), MetadataSnapshot.parse(encodedMeta)));
-            // JRaft would ignore the exception and abandon the follower that needs the snapshot.
         } catch (RuntimeException e) {
+            // JRaft would ignore the exception and abandon the follower that needs the snapshot.
             onFatal.accept(e);
             throw e;
         }

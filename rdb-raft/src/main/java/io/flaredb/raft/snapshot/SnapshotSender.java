@@ -153,8 +153,8 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             send(request, transfer);
         } catch (InterruptedException e) {
             transfer.fail(Status.UNAVAILABLE.withDescription("this store is stopping"));
-            // this store must not remain a leader with corrupt data
         } catch (DataCorruptionException e) {
+            // this store must not remain a leader with corrupt data
             transfer.fail(Status.DATA_LOSS.withDescription(e.getMessage()));
             onFatal.accept(e);
         } catch (IOException | RuntimeException | Error e) {

@@ -125,8 +125,8 @@ public final class ConnectionPool implements AutoCloseable {
         long now = System.nanoTime();
         try {
             connections.values().forEach(connection -> connection.expireCalls(now));
-            // an uncaught exception would cancel the periodic task
         } catch (RuntimeException | Error e) {
+            // an uncaught exception would cancel the periodic task
             LOG.error("failed to expire timed-out Raft requests", e);
         }
     }
