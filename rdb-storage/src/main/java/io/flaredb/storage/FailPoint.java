@@ -22,7 +22,7 @@ public enum FailPoint {
     /** It is, in memory. */
     APPLIED,
     /** All entries at hand are applied, those who proposed them don't know yet. */
-    ANSWERING,
+    RESPONDING,
     /** Records are to be brought to disk. */
     FLUSHING,
     /** They are there. */

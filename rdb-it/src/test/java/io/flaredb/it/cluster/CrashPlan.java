@@ -38,7 +38,7 @@ final class CrashPlan {
 
     int occurrence(FailPoint point) {
         return switch (point) {
-            case LOG_APPENDING, LOG_APPENDED, APPLYING, APPLIED, ANSWERING ->
+            case LOG_APPENDING, LOG_APPENDED, APPLYING, APPLIED, RESPONDING ->
                     1 + random.nextInt(MAX_WRITE_PATH_OCCURRENCE);
             case RECEIVING -> 1 + random.nextInt(5);
             case FLUSHING,

@@ -34,7 +34,7 @@ class CrashPointIT {
                     FailPoint.LOG_APPENDED,
                     FailPoint.APPLYING,
                     FailPoint.APPLIED,
-                    FailPoint.ANSWERING,
+                    FailPoint.RESPONDING,
                     FailPoint.FLUSHING,
                     FailPoint.FLUSHED,
                     FailPoint.SNAPSHOT_NOTED,

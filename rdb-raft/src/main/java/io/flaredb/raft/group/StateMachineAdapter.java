@@ -131,7 +131,7 @@ final class StateMachineAdapter<R> implements StateMachine {
                         null);
             }
             List<R> results = machine.apply(List.copyOf(batch));
-            FailPoint.ANSWERING.reached();
+            FailPoint.RESPONDING.reached();
             if (results.size() != batch.size()) {
                 throw new IllegalStateException(
                         batch.size()
