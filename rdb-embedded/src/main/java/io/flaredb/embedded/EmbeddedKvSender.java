@@ -125,7 +125,8 @@ final class EmbeddedKvSender implements KvSender {
                         throw EmbeddedErrorMapper.readTimedOut();
                     }
                     if (context.mayBlockCallingThread() && Thread.currentThread().isInterrupted()) {
-                        throw new UnavailableException("interrupted while waiting for the answer");
+                        throw new UnavailableException(
+                                "interrupted while waiting for the response");
                     }
                     CompletableFuture<T> read =
                             execute(
@@ -148,7 +149,7 @@ final class EmbeddedKvSender implements KvSender {
                     RegionRef region = regionOf(write.routingKey());
                     if (deadline
                             .isExpired()) { // for example, the function of an update used up the
-                                            // time
+                        // time
                         throw new RetryableException("there was no time left to write");
                     }
                     Q request = write.request().apply(region, RequestId.getDefaultInstance());

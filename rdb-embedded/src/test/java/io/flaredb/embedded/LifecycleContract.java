@@ -138,7 +138,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
             assertThat(thrown)
                     .as(read.name())
                     .isInstanceOf(UnavailableException.class)
-                    .hasMessage("interrupted while waiting for the answer");
+                    .hasMessage("interrupted while waiting for the response");
         }
     }
 

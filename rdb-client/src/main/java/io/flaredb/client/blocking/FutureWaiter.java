@@ -43,7 +43,7 @@ final class FutureWaiter {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new OutcomeUnknownException(
-                    "interrupted while waiting for the answer: the change may have happened, or"
+                    "interrupted while waiting for the response: the change may have happened, or"
                             + " may still happen");
         }
     }
@@ -69,7 +69,7 @@ final class FutureWaiter {
 
     private static UnavailableException interruptedRead() {
         Thread.currentThread().interrupt();
-        return new UnavailableException("interrupted while waiting for the answer");
+        return new UnavailableException("interrupted while waiting for the response");
     }
 
     static <T extends @Nullable Object> OutcomeUnknownException interruptedWrite(
@@ -78,7 +78,7 @@ final class FutureWaiter {
             Executor handOver) {
         Thread.currentThread().interrupt();
         return new OutcomeUnknownException(
-                        "interrupted while waiting for the answer: the write may have happened, or"
+                        "interrupted while waiting for the response: the write may have happened, or"
                                 + " may still happen",
                         null,
                         () -> WriteOutcomes.of(running, done))

@@ -43,7 +43,9 @@ public abstract class ReplicatedFixture extends SingleStoreFixture {
     }
 
     /**
-     * @param leader 0: none is known
+     * Returns a NotLeader error.
+     *
+     * @param leader the store ID of the leader, or 0 if it is unknown
      */
     public static RegionError notLeader(long leader) {
         NotLeader.Builder error = NotLeader.newBuilder().setRegionId(1);
