@@ -14,11 +14,9 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.placement.PdException;
-import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
-import io.flaredb.storage.engine.StorageEngine;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -153,13 +151,8 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
         throw notHere(dataDir, covered);
     }
 
-    /** The regions of which the store will have a replica, once it is started. */
     private static List<Region> regionsByKey(StoreNode node) {
-        StorageEngine engine = node.engine();
-        return engine.regions().entrySet().stream()
-                .filter(stored -> !engine.replicas().isBeingDestroyed(stored.getKey()))
-                .map(stored -> RegionPeer.parse(stored.getKey(), stored.getValue()))
-                .filter(region -> RegionPeer.peerOn(region, node.identity().storeId()) != null)
+        return node.storedRegions().stream()
                 .sorted(Comparator.comparing(region -> bytes(region.getStartKey())))
                 .toList();
     }

@@ -243,6 +243,15 @@ public final class StoreNode implements AutoCloseable {
         return engine;
     }
 
+    /** Returns the regions of which this store will host a replica once it has started. */
+    public List<Region> storedRegions() {
+        return engine.regions().entrySet().stream()
+                .filter(stored -> !engine.replicas().isBeingDestroyed(stored.getKey()))
+                .map(stored -> RegionPeer.parse(stored.getKey(), stored.getValue()))
+                .filter(region -> RegionPeer.peerOn(region, identity.storeId()) != null)
+                .toList();
+    }
+
     /** Changes of regions' members and leaders. */
     public ConfChangeCoordinator changes() {
         return member().changes();

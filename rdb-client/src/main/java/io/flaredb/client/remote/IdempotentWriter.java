@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Assigns request IDs to writes and retries them until a response arrives. Every attempt carries
  * the same ID, even after a leader change. The region therefore applies the write at most once and
- * answers a duplicate with the original result. Thread-safe.
+ * responds to a duplicate with the original result. Thread-safe.
  */
 final class IdempotentWriter {
     private final RegionLocator locator;

@@ -1,1 +1,7 @@
+/**
+ * Scripted gRPC servers and fixtures for testing the remote client. Handlers run on gRPC threads.
+ */
+@NullMarked
+package io.flaredb.client.scripted;
 
+import org.jspecify.annotations.NullMarked;
