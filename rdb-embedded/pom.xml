@@ -28,4 +28,104 @@
       <artifactId>rdb-server</artifactId>
     </dependency>
   </dependencies>
+
+  <build>
+    <plugins>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-jar-plugin</artifactId>
+        <configuration>
+          <!-- ModiTect rejects a jar that already has a descriptor from an earlier build. -->
+          <forceCreation>true</forceCreation>
+        </configuration>
+      </plugin>
+      <plugin>
+        <!-- The other FlareDB jars are automatic modules and cannot require anything. This descriptor makes
+             the JVM resolve their dependencies, so that a modular application needs no add-modules option.
+             It is added to the finished jar; the module is compiled and tested on the class path. -->
+        <groupId>org.moditect</groupId>
+        <artifactId>moditect-maven-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>module-descriptor</id>
+            <phase>package</phase>
+            <goals>
+              <goal>add-module-info</goal>
+            </goals>
+            <configuration>
+              <overwriteExistingFiles>true</overwriteExistingFiles>
+              <module>
+                <moduleInfoSource>
+                  module ${flaredb.module.name} {
+                    requires transitive io.flaredb.bytes;
+                    requires transitive io.flaredb.client;
+                    requires io.flaredb.jraft;
+                    requires io.flaredb.pd;
+                    requires io.flaredb.proto;
+                    requires io.flaredb.raft;
+                    requires io.flaredb.rpc;
+                    requires io.flaredb.server;
+                    requires io.flaredb.storage;
+
+                    requires com.google.common;
+                    requires com.google.gson;
+                    requires org.apache.commons.io;
+                    requires org.apache.commons.lang3;
+                    requires org.jctools.core;
+                    requires org.objectweb.asm;
+                    requires org.slf4j;
+
+                    requires java.logging;
+                    requires java.management;
+                    requires jdk.unsupported;
+
+                    provides io.flaredb.client.spi.EmbeddedProvider with io.flaredb.embedded.EmbeddedFlareDb;
+                  }
+                </moduleInfoSource>
+              </module>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <!-- ModiTect replaces the jar with a temporary file that only its owner can read. -->
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-antrun-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>jar-permissions</id>
+            <phase>package</phase>
+            <goals>
+              <goal>run</goal>
+            </goals>
+            <configuration>
+              <target>
+                <setpermissions mode="644" nonPosixMode="pass">
+                  <file file="${project.build.directory}/${project.build.finalName}.jar" />
+                </setpermissions>
+              </target>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <!-- Lists the jars that a dependent application receives, for HostApplicationIT. -->
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-dependency-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>runtime-dependencies</id>
+            <phase>package</phase>
+            <goals>
+              <goal>build-classpath</goal>
+            </goals>
+            <configuration>
+              <includeScope>runtime</includeScope>
+              <outputFile>${project.build.directory}/dependencies.path</outputFile>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
 </project>

@@ -13,6 +13,7 @@
   <properties>
     <!-- Each test class starts its own processes, which saturate the CPU cores. -->
     <flaredb.test.classes>2</flaredb.test.classes>
+    <log4j.version>2.25.3</log4j.version>
     <older.grpc.version>1.68.1</older.grpc.version>
     <older.protobuf.version>3.25.5</older.protobuf.version>
     <!-- The sizes of the crash and failover tests, and whether a missing tool fails a test. The
@@ -81,11 +82,43 @@
         </configuration>
       </plugin>
       <plugin>
-        <!-- Downloads the older libraries that ClientCompatibilityIT runs against. -->
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
         <executions>
           <execution>
+            <!-- Libraries of the host applications in HostApplicationIT. -->
+            <id>host-libraries</id>
+            <phase>pre-integration-test</phase>
+            <goals>
+              <goal>copy</goal>
+            </goals>
+            <configuration>
+              <outputDirectory>${project.build.directory}/host-libraries</outputDirectory>
+              <artifactItems>
+                <artifactItem>
+                  <groupId>org.apache.logging.log4j</groupId>
+                  <artifactId>log4j-api</artifactId>
+                  <version>${log4j.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>org.apache.logging.log4j</groupId>
+                  <artifactId>log4j-core</artifactId>
+                  <version>${log4j.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>com.lmax</groupId>
+                  <artifactId>disruptor</artifactId>
+                  <version>4.0.0</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>com.alipay.sofa</groupId>
+                  <artifactId>jraft-core</artifactId>
+                </artifactItem>
+              </artifactItems>
+            </configuration>
+          </execution>
+          <execution>
+            <!-- Downloads the older libraries that ClientCompatibilityIT runs against. -->
             <id>older-libraries</id>
             <phase>pre-integration-test</phase>
             <goals>

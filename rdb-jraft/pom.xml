@@ -11,7 +11,7 @@
   <description>SOFAJRaft, relocated and patched so that it does not affect an application that embeds FlareDB. For use by rdb-raft only.</description>
 
   <properties>
-    <flaredb.module.name>io.flaredb.shaded.jraft</flaredb.module.name>
+    <flaredb.module.name>io.flaredb.jraft</flaredb.module.name>
     <jraft.protos>${project.build.directory}/jraft-protos</jraft.protos>
     <jraft.relocated>${project.build.directory}/relocated/jraft.jar</jraft.relocated>
   </properties>

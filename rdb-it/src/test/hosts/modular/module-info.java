@@ -1,0 +1,4 @@
+/** A modular application that embeds FlareDB. */
+module host {
+    requires io.flaredb.embedded;
+}

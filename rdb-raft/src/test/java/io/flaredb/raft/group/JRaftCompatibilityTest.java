@@ -1,0 +1,249 @@
+package io.flaredb.raft.group;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.raft.NotLeaderException;
+import io.flaredb.raft.jraft.JRaftTimerFactory;
+import io.flaredb.raft.jraft.PeerIdCodec;
+import io.flaredb.raft.jraft.disruptor.EventHandler;
+import io.flaredb.raft.testing.PutStateMachine;
+import io.flaredb.raft.testing.TestCluster;
+import io.flaredb.raft.transport.GrpcTransport;
+import io.flaredb.shaded.jraft.JRaftUtils;
+import io.flaredb.shaded.jraft.Node;
+import io.flaredb.shaded.jraft.NodeManager;
+import io.flaredb.shaded.jraft.Status;
+import io.flaredb.shaded.jraft.entity.Task;
+import io.flaredb.shaded.jraft.rpc.RpcUtils;
+import io.flaredb.shaded.jraft.storage.impl.LogManagerImpl;
+import io.flaredb.shaded.jraft.storage.snapshot.SnapshotExecutorImpl;
+import io.flaredb.shaded.jraft.util.RpcFactoryHelper;
+import io.flaredb.shaded.jraft.util.Utils;
+import java.io.IOException;
+import java.lang.classfile.ClassFile;
+import java.lang.classfile.ClassModel;
+import java.lang.classfile.constantpool.MemberRefEntry;
+import java.lang.invoke.MethodType;
+import java.net.URISyntaxException;
+import java.nio.ByteBuffer;
+import java.nio.file.FileSystem;
+import java.nio.file.FileSystems;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import java.util.stream.StreamSupport;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/**
+ * Verifies FlareDB's assumptions about JRaft internals. The compiler cannot check them, and a JRaft
+ * upgrade could otherwise break them silently.
+ */
+class JRaftCompatibilityTest {
+    /** The classes that FlareDB replaces or regenerates after JRaft was compiled against them. */
+    private static final Pattern REPLACED =
+            Pattern.compile("io/flaredb/(shaded/patch/|raft/|shaded/.*(Outter|RpcRequests)).*");
+
+    private static final List<ClassModel> JRAFT_CLASSES = new ArrayList<>();
+
+    @TempDir Path directory;
+
+    @BeforeAll
+    static void readJRaftClasses() throws IOException, URISyntaxException {
+        Path location =
+                Path.of(Node.class.getProtectionDomain().getCodeSource().getLocation().toURI());
+        if (Files.isDirectory(location)) {
+            readClasses(location);
+        } else {
+            try (FileSystem jar = FileSystems.newFileSystem(location)) {
+                readClasses(jar.getPath("/"));
+            }
+        }
+    }
+
+    private static void readClasses(Path root) throws IOException {
+        try (Stream<Path> files = Files.walk(root.resolve("io/flaredb/shaded/jraft"))) {
+            for (Path file : files.filter(path -> path.toString().endsWith(".class")).toList()) {
+                JRAFT_CLASSES.add(ClassFile.of().parse(file));
+            }
+        }
+    }
+
+    @Test
+    void replacedClassesHaveEveryMemberThatJRaftUses() {
+        List<MemberRefEntry> references =
+                JRAFT_CLASSES.stream()
+                        .filter(type -> !REPLACED.matcher(nameOf(type)).matches())
+                        .flatMap(JRaftCompatibilityTest::references)
+                        .filter(member ->
+                                REPLACED.matcher(member.owner().asInternalName()).matches())
+                        .toList();
+
+        assertThat(references).isNotEmpty();
+        assertThat(references)
+                .filteredOn(member -> !exists(member))
+                .extracting(member -> describe(member) + member.type())
+                .isEmpty();
+    }
+
+    @Test
+    void noClassChangesStateOfTheWholeJvm() {
+        assertThat(
+                        JRAFT_CLASSES.stream()
+                                .flatMap(JRaftCompatibilityTest::references)
+                                .map(JRaftCompatibilityTest::describe))
+                .filteredOn(member ->
+                        member.startsWith("sun/misc/Signal")
+                                || member.matches("java/lang/System.(set.*|getProperties)")
+                                || member.endsWith(".makeExtensionsImmutable"))
+                .isEmpty();
+    }
+
+    @Test
+    void usesFlareDbSettings() {
+        assertThat(
+                        List.of(
+                                Utils.MAX_CLOSURE_EXECUTOR_POOL_SIZE,
+                                Utils.MAX_INTERNAL_CLOSURE_EXECUTOR_POOL_SIZE,
+                                RpcUtils.MAX_RPC_CLOSURE_EXECUTOR_POOL_SIZE))
+                .containsOnly(16_384);
+        assertThat(Utils.MAX_COLLECTOR_SIZE_PER_THREAD).isZero();
+    }
+
+    @Test
+    void usesFlareDbTransportAndTimers() {
+        assertThat(RpcFactoryHelper.rpcFactory()).isInstanceOf(GrpcTransport.class);
+        assertThat(JRaftUtils.raftTimerFactory()).isInstanceOf(JRaftTimerFactory.class);
+    }
+
+    /** {@code Disruptor.start} identifies the log queue by the enclosing class of its handler. */
+    @Test
+    void logQueueHandlerIsNestedInLogManager() {
+        assertThat(LogManagerImpl.class.getDeclaredClasses())
+                .filteredOn(EventHandler.class::isAssignableFrom)
+                .hasSize(1);
+    }
+
+    /** {@code JRaftExecutors} chooses a task's thread by the nest host of the task's lambda. */
+    @Test
+    void logAndSnapshotTasksAreLambdasOfTheExpectedClasses() {
+        List<String> submitters =
+                JRAFT_CLASSES.stream()
+                        .filter(type ->
+                                references(type)
+                                        .anyMatch(member ->
+                                                describe(member)
+                                                        .endsWith(
+                                                                "/ThreadPoolsFactory.runInThread")))
+                        .filter(type ->
+                                type.methods().stream()
+                                        .anyMatch(method ->
+                                                method.methodName()
+                                                        .stringValue()
+                                                        .startsWith("lambda$")))
+                        .map(type -> nameOf(type).replace('/', '.'))
+                        .toList();
+
+        assertThat(submitters)
+                .contains(
+                        LogManagerImpl.class.getName(),
+                        SnapshotExecutorImpl.class.getName() + "$SaveSnapshotDone");
+    }
+
+    /** Only the status text distinguishes a rejected proposal from one with an unknown outcome. */
+    @Test
+    void followerRejectionOfAProposalIsRecognized() {
+        try (TestCluster cluster = new TestCluster(directory, 1_000_000)) {
+            byte[] entry = PutStateMachine.put("key", "value");
+            Proposal<Long> proposal = new Proposal<>(startWithoutQuorum(cluster), entry, null);
+
+            onlyNode(cluster).apply(new Task(ByteBuffer.wrap(entry), proposal));
+
+            assertThatThrownBy(() ->
+                            proposal.outcome()
+                                    .get(TestCluster.DEADLINE.toSeconds(), TimeUnit.SECONDS))
+                    .hasCauseInstanceOf(NotLeaderException.class);
+        }
+    }
+
+    @Test
+    void followerRejectionOfAConfigurationChangeIsRecognized() throws Exception {
+        try (TestCluster cluster = new TestCluster(directory, 1_000_000)) {
+            JRaftStatusMapper mapper = new JRaftStatusMapper(startWithoutQuorum(cluster));
+            CompletableFuture<Status> status = new CompletableFuture<>();
+
+            onlyNode(cluster).changePeers(PeerIdCodec.of(TestCluster.members(1)), status::complete);
+
+            assertThat(
+                            mapper.ofConfigurationChange(
+                                    status.get(TestCluster.DEADLINE.toSeconds(), TimeUnit.SECONDS)))
+                    .isInstanceOf(NotLeaderException.class);
+        }
+    }
+
+    private static RaftGroup<Long> startWithoutQuorum(TestCluster cluster) {
+        return cluster.open(1).start(TestCluster.REGION, 1, TestCluster.members(1, 2));
+    }
+
+    private static Node onlyNode(TestCluster cluster) {
+        return NodeManager.getInstance()
+                .getNodesByGroupId(PeerIdCodec.groupId(cluster.clusterId, TestCluster.REGION))
+                .getFirst();
+    }
+
+    private static String nameOf(ClassModel type) {
+        return type.thisClass().asInternalName();
+    }
+
+    private static Stream<MemberRefEntry> references(ClassModel type) {
+        return StreamSupport.stream(type.constantPool().spliterator(), false)
+                .filter(MemberRefEntry.class::isInstance)
+                .map(MemberRefEntry.class::cast);
+    }
+
+    private static String describe(MemberRefEntry member) {
+        return member.owner().asInternalName() + "." + member.name().stringValue();
+    }
+
+    /** Returns whether the referenced public field, method or constructor exists. */
+    private static boolean exists(MemberRefEntry member) {
+        Class<?> owner;
+        try {
+            owner = Class.forName(member.owner().asInternalName().replace('/', '.'));
+        } catch (ClassNotFoundException e) {
+            return false;
+        }
+        Stream<String> fields =
+                Arrays.stream(owner.getFields())
+                        .map(field -> field.getName() + field.getType().descriptorString());
+        Stream<String> methods =
+                Stream.concat(
+                                Arrays.stream(owner.getMethods()),
+                                Arrays.stream(Object.class.getMethods()))
+                        .map(method ->
+                                method.getName()
+                                        + descriptor(
+                                                method.getReturnType(),
+                                                method.getParameterTypes()));
+        Stream<String> constructors =
+                Arrays.stream(owner.getConstructors())
+                        .map(constructor ->
+                                "<init>" + descriptor(void.class, constructor.getParameterTypes()));
+        String wanted = member.name().stringValue() + member.type().stringValue();
+        return Stream.of(fields, methods, constructors)
+                .flatMap(names -> names)
+                .anyMatch(wanted::equals);
+    }
+
+    private static String descriptor(Class<?> returnType, Class<?>[] parameterTypes) {
+        return MethodType.methodType(returnType, parameterTypes).descriptorString();
+    }
+}
