@@ -204,7 +204,7 @@ class BenchIT {
             assertThat(finished.exitCode()).as(finished.toString()).isEqualTo(1);
             assertThat(finished.stdout()).startsWith("WORKLOAD").contains("cas-contended");
             assertThat(finished.stderr())
-                    .contains("cas-contended, 2 in flight: ", " failed, the first with");
+                    .contains("cas-contended, 2 in flight: ", " operations failed; first error: ");
             assertThat(finished.errorLine()).matches("flaredb: [12] of 2 loads had failed .*");
         }
     }
