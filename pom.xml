@@ -20,6 +20,7 @@
     <module>rdb-proto</module>
     <module>rdb-rpc</module>
     <module>rdb-storage</module>
+    <module>rdb-kv</module>
     <module>rdb-jraft</module>
     <module>rdb-raft</module>
     <module>rdb-pd</module>
@@ -100,6 +101,11 @@
       <dependency>
         <groupId>io.flaredb</groupId>
         <artifactId>rdb-storage</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
+        <artifactId>rdb-kv</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

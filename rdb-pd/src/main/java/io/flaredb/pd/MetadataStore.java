@@ -1,6 +1,5 @@
 package io.flaredb.pd;
 
-import io.flaredb.kv.command.Command;
 import io.flaredb.pd.tso.HighWaterMarkStore;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
@@ -74,7 +73,7 @@ final class MetadataStore implements HighWaterMarkStore {
      */
     ClusterState change(Function<ClusterState, Change> decision) {
         writeLock.lock();
-        try (StorageBatch batch = engine.newBatch()) {
+        try (StorageBatch batch = engine.newBatch(RegionId.STORE)) {
             if (needsReload) {
                 state = MetadataCodec.load(engine);
                 needsReload = false;
@@ -109,7 +108,7 @@ final class MetadataStore implements HighWaterMarkStore {
     @Override
     public void persist(long bound) {
         writeLock.lock();
-        try (StorageBatch batch = engine.newBatch()) {
+        try (StorageBatch batch = engine.newBatch(RegionId.STORE)) {
             engine.checkFolder(); // Checked here because this runs about once per second.
             write(batch, List.of(MetadataCodec.tsoHighWaterMark(bound)));
         } catch (DataCorruptionException e) {
@@ -120,13 +119,8 @@ final class MetadataStore implements HighWaterMarkStore {
         }
     }
 
-    private void write(StorageBatch batch, List<RawEntry> records) {
-        if (!records.isEmpty()) {
-            batch.apply(
-                    RegionId.STORE,
-                    engine.appliedIndex(RegionId.STORE) + 1,
-                    new Command.RawPutAll(records));
-            batch.commit();
-        }
+    private static void write(StorageBatch batch, List<RawEntry> records) {
+        batch.putAll(records);
+        batch.commit();
     }
 }

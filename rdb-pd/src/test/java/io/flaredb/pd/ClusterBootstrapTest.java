@@ -9,14 +9,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
 import io.flaredb.pd.tso.WallClock;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.RegionRoute;
-import io.flaredb.storage.RegionId;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
@@ -242,17 +241,10 @@ class ClusterBootstrapTest {
         try (StorageEngine engine = StorageEngine.open(old, StorageOptions.defaults())) {
             engine.writeIdentity(
                     new StoreIdentity(ProcessRole.PLACEMENT_DRIVER, new UUID(9, 9), 77, 0));
-            engine.apply(
-                    RegionId.STORE,
-                    List.of(
-                            put(
-                                    MetadataCodec.store(
-                                            new StoreRecord(1, new UUID(1, 1), "127.0.0.1:1", 5))),
-                            put(MetadataCodec.nextStoreId(2)),
-                            put(MetadataCodec.region(route)),
-                            new Command.RawPut(
-                                    Bytes.utf8("bootstrap"),
-                                    Bytes.wrap(legacyBootstrap(route.getRegion())))));
+            put(engine, MetadataCodec.store(new StoreRecord(1, new UUID(1, 1), "127.0.0.1:1", 5)));
+            put(engine, MetadataCodec.nextStoreId(2));
+            put(engine, MetadataCodec.region(route));
+            engine.put(Bytes.utf8("bootstrap"), Bytes.wrap(legacyBootstrap(route.getRegion())));
         }
         try (PlacementDriver reopened =
                 PlacementDriver.open(old, PlacementDriverOptions.defaults(), failure -> {})) {
@@ -265,8 +257,8 @@ class ClusterBootstrapTest {
         }
     }
 
-    private static Command put(io.flaredb.storage.RawEntry record) {
-        return new Command.RawPut(record.key(), record.value());
+    private static void put(StorageEngine engine, RawEntry entry) {
+        engine.put(entry.key(), entry.value());
     }
 
     /** Encodes the legacy entry: cluster_id = 1, store_id = 2, repeated Region regions = 3. */

@@ -8,18 +8,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.Command;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.storage.DataDirectoryInUseException;
 import io.flaredb.storage.DataDirectoryUnusableException;
-import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StoreIdentity;
 import java.nio.file.Path;
-import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
@@ -335,9 +332,7 @@ class PlacementDriverTest {
         driver.close();
         try (StorageEngine engine =
                 StorageEngine.open(directory.resolve("pd"), StorageOptions.defaults())) {
-            engine.apply(
-                    RegionId.STORE,
-                    List.of(new Command.RawPut(Bytes.utf8("tso-bound"), Bytes.utf8("soon"))));
+            engine.put(Bytes.utf8("tso-bound"), Bytes.utf8("soon"));
         }
         assertThatThrownBy(this::open)
                 .isInstanceOf(IllegalStateException.class)

@@ -3,13 +3,13 @@ package io.flaredb.storage;
 import java.util.List;
 
 /**
- * Part of a batch get, read from one snapshot.
+ * One page of a multi-key read, read at a single point in time.
  *
- * @param entries the records of those keys that exist, in the order asked
- * @param keysDone how many of the keys, from the first, this page answers; at least 1 of a batch
- *     that has any
+ * @param entries the entries that exist, in the order of the requested keys
+ * @param keysDone the number of requested keys, counted from the first, that this page covers; at
+ *     least 1 unless no key was requested
  */
-public record BatchPage(List<RawEntry> entries, int keysDone) {
+public record BatchPage<E>(List<E> entries, int keysDone) {
     public BatchPage {
         entries = List.copyOf(entries);
     }

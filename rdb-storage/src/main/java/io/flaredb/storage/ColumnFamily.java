@@ -1,32 +1,86 @@
 package io.flaredb.storage;
 
-import io.flaredb.kv.session.SessionKeys;
-import io.flaredb.storage.cas.CasRecord;
-import io.flaredb.storage.meta.StateKey;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.stream.Stream;
 
-/** The column families of a store. */
+/**
+ * The column families of a store's data, and the only declaration of which ones are replicated.
+ *
+ * <p>Snapshot export and ingestion, checksums, replica destruction and range deletion are all
+ * driven by {@link #replicated()} and {@link #rangeOf}. A new replicated column family needs only a
+ * constant here and a new store format version.
+ */
 public enum ColumnFamily {
-    /** Raw records: user key to value. RocksDB insists on the name. */
-    RAW("default"),
-    /** Compare-and-swap records: user key to {@link CasRecord}. */
-    CAS("cas"),
-    /** {@link StateKey} to what the kind says. */
-    RAFT_STATE("raft_state"),
-    /** {@link SessionKeys}: how numbered writes ended. */
-    REQUESTS("requests");
+    /** Raw entries: user key to value. RocksDB requires the name {@code default}. */
+    RAW("default", Scope.USER_KEY),
+    /** CAS entries: user key to {@code [u64 big-endian version][value]}. */
+    CAS("cas", Scope.USER_KEY),
+    /** Store and region metadata. */
+    RAFT_STATE("raft_state", Scope.LOCAL),
+    /** The state machine's deduplication records, which are opaque to the storage engine. */
+    REQUESTS("requests", Scope.REGION);
+
+    /** How the keys of a column family are assigned to regions. */
+    public enum Scope {
+        /** Replicated. A key is a user key and belongs to the region whose range contains it. */
+        USER_KEY,
+        /** Replicated. A key starts with the ID of its region, as a big-endian u64. */
+        REGION,
+        /** Not replicated: every store has its own content. */
+        LOCAL
+    }
+
+    private static final List<ColumnFamily> REPLICATED =
+            Stream.of(values()).filter(family -> family.scope != Scope.LOCAL).toList();
 
     private final String familyName;
+    private final Scope scope;
 
-    ColumnFamily(String familyName) {
+    ColumnFamily(String familyName, Scope scope) {
         this.familyName = familyName;
+        this.scope = scope;
     }
 
-    /** Whether it holds what clients write, of which single records are read often. */
+    /** Returns the column families that make up a region's replicated data, in a fixed order. */
+    public static List<ColumnFamily> replicated() {
+        return REPLICATED;
+    }
+
+    public Scope scope() {
+        return scope;
+    }
+
+    /** Returns whether the keys are user keys. Only these column families use the row cache. */
     public boolean isKeyedByUserKey() {
-        return this == RAW || this == CAS;
+        return scope == Scope.USER_KEY;
     }
 
+    /**
+     * Returns the keys of this column family that belong to a region.
+     *
+     * @param userKeys the region's key range
+     * @throws IllegalArgumentException if the column family is not replicated
+     */
+    public KeyRange rangeOf(RegionId region, KeyRange userKeys) {
+        return switch (scope) {
+            case USER_KEY -> userKeys;
+            case REGION ->
+                    KeyRange.startingWith(
+                            Bytes.wrap(
+                                    ByteBuffer.allocate(Long.BYTES)
+                                            .putLong(region.value())
+                                            .array()));
+            case LOCAL ->
+                    throw new IllegalArgumentException(
+                            "column family " + familyName + " is not replicated");
+        };
+    }
+
+    /** Returns the name used in RocksDB and in snapshot transfers. */
     public String familyName() {
         return familyName;
     }
@@ -34,4 +88,5 @@ public enum ColumnFamily {
     public byte[] nameBytes() {
         return familyName.getBytes(StandardCharsets.UTF_8);
     }
-}
+
+    /** Returns the column family with this {@link #familyName()}, or null if there is none. */}

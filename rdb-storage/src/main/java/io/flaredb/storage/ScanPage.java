@@ -5,11 +5,11 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Part of a scan, read from one snapshot.
+ * One page of a scan, read at a single point in time.
  *
- * @param entries in ascending order of keys
- * @param resumeKey the first key in the range that was not returned, from which the next page
- *     starts; null: the range ends here
+ * @param entries in ascending key order, or in descending order for a reverse scan
+ * @param resumeKey the inclusive start of the next page, or its exclusive end for a reverse scan;
+ *     null if the range has no more entries
  */
 public record ScanPage<E>(List<E> entries, @Nullable Bytes resumeKey) {
     public ScanPage {

@@ -1,7 +1,7 @@
 package io.flaredb.storage;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.Command;
+import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -9,7 +9,6 @@ import java.io.InputStreamReader;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
-import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -78,11 +77,12 @@ public final class ChildProcess implements AutoCloseable {
                 StorageEngine.open(Path.of(args[0]), StorageOptions.defaults())) {
             for (long i = 1; !System.out.checkError(); i++) {
                 Bytes value = Bytes.utf8(Long.toString(i));
-                engine.apply(
-                        region,
-                        List.of(
-                                new Command.RawPut(value, value),
-                                new Command.CompareAndSwap(counter, i - 1, value)));
+                try (StorageBatch batch = engine.newBatch(region)) {
+                    batch.advanceTo(2 * i);
+                    batch.put(value, value);
+                    batch.compareAndSwap(counter, i - 1, value);
+                    batch.commit();
+                }
                 System.out.println(i);
             }
         }

@@ -1,14 +1,16 @@
 package io.flaredb.storage;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.Command;
-import io.flaredb.kv.command.CommandResult;
+import io.flaredb.storage.cas.CasOutcome;
+import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.io.TempDir;
@@ -88,24 +90,45 @@ public abstract class EngineTest {
         }
     }
 
-    public CommandResult apply(Command command) {
-        return engine.apply(REGION, List.of(command)).get(0);
+    /** Commits a durable batch as the next log entry of {@link #REGION}. */
+    public static void write(StorageEngine engine, Consumer<StorageBatch> writes) {
+        try (StorageBatch batch = engine.newBatch(REGION)) {
+            writes.accept(at(batch, engine.appliedIndex(REGION) + 1));
+            batch.commit();
+        }
     }
 
-    public CommandResult put(String key, String value) {
-        return apply(new Command.RawPut(Bytes.utf8(key), Bytes.utf8(value)));
+    public void write(Consumer<StorageBatch> writes) {
+        write(engine, writes);
     }
 
-    public CommandResult swap(String key, long expectedVersion, String value) {
-        return apply(
-                new Command.CompareAndSwap(Bytes.utf8(key), expectedVersion, Bytes.utf8(value)));
+    /** Like {@link #write(Consumer)}, and returns the result of {@code writes}. */
+    public <T> T evaluate(Function<StorageBatch, T> writes) {
+        List<T> result = new ArrayList<>();
+        write(batch -> result.add(writes.apply(batch)));
+        return result.getFirst();
     }
 
-    public CommandResult swapOut(String key, long expectedVersion) {
-        return apply(new Command.CompareAndDelete(Bytes.utf8(key), expectedVersion));
+    /** Advances the batch to a log index and returns it. */
+    public static StorageBatch at(StorageBatch batch, long index) {
+        batch.advanceTo(index);
+        return batch;
     }
 
-    public static CommandResult conflict(long version, String value) {
-        return new CommandResult.Conflict(version, Bytes.utf8(value));
+    public void put(String key, String value) {
+        write(batch -> batch.put(Bytes.utf8(key), Bytes.utf8(value)));
+    }
+
+    public CasOutcome swap(String key, long expectedVersion, String value) {
+        return evaluate(
+                batch -> batch.compareAndSwap(Bytes.utf8(key), expectedVersion, Bytes.utf8(value)));
+    }
+
+    public CasOutcome swapOut(String key, long expectedVersion) {
+        return evaluate(batch -> batch.compareAndDelete(Bytes.utf8(key), expectedVersion));
+    }
+
+    public static CasOutcome conflict(long version, String value) {
+        return new CasOutcome.Conflict(version, Bytes.utf8(value));
     }
 }

@@ -52,7 +52,7 @@ final class ReceivedSnapshot extends MetadataSnapshot.Reader {
                 "region {}: snapshot installed from store {} at index {}",
                 region,
                 Long.toUnsignedString(location.peer().storeId()),
-                Long.toUnsignedString(snapshotFiles.appliedIndex()));
+                Long.toUnsignedString(snapshotFiles.applyState().appliedIndex()));
         delete(directory);
     }
 

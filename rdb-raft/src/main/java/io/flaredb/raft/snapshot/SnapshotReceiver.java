@@ -5,12 +5,13 @@ import io.flaredb.proto.raft.FetchRegionResponse;
 import io.flaredb.proto.raft.RegionChunk;
 import io.flaredb.proto.raft.RegionHeader;
 import io.flaredb.proto.raft.RegionTrailer;
-import io.flaredb.proto.raft.TableKind;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
 import io.flaredb.shaded.jraft.error.RaftError;
 import io.flaredb.shaded.jraft.storage.snapshot.SnapshotCopier;
+import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.FailPoint;
+import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.grpc.stub.ClientCallStreamObserver;
 import io.grpc.stub.ClientResponseObserver;
@@ -58,7 +59,7 @@ final class SnapshotReceiver extends SnapshotCopier
 
     // Accessed by the stream's callbacks, which are serialized, and by other threads only after the
     // stream has ended.
-    private final Map<TableKind, List<Path>> files = new EnumMap<>(TableKind.class);
+    private final Map<ColumnFamily, List<Path>> files = new EnumMap<>(ColumnFamily.class);
     private final CRC32C crc = new CRC32C();
     private @Nullable Path directory;
     private @Nullable RegionHeader header;
@@ -246,11 +247,11 @@ final class SnapshotReceiver extends SnapshotCopier
                 new MetadataSnapshot.Location(
                         from, meta == null ? MetadataSnapshot.parse(encodedMeta) : meta),
                 new SnapshotFiles(
-                        receivedHeader.getAppliedIndex(),
-                        receivedHeader.getVersionFloor(),
-                        files.getOrDefault(TableKind.TABLE_KIND_RAW, List.of()),
-                        files.getOrDefault(TableKind.TABLE_KIND_CAS, List.of()),
-                        files.getOrDefault(TableKind.TABLE_KIND_REQUESTS, List.of())),
+                        new ApplyState(
+                                receivedHeader.getAppliedIndex(),
+                                receivedHeader.getVersionFloor(),
+                                receivedHeader.getHighestVersion()),
+                        files),
                 receivedHeader.getDescription().toByteArray(),
                 Objects.requireNonNull(directory));
     }
@@ -262,22 +263,28 @@ final class SnapshotReceiver extends SnapshotCopier
 
     private void write(RegionChunk chunk) throws IOException {
         Path stagingDirectory = directory;
-        if (stagingDirectory == null || chunk.getKind() == TableKind.UNRECOGNIZED) {
+        if (stagingDirectory == null) {
+            throw new IOException("a snapshot chunk arrived before the header");
+        }
+        ColumnFamily family = ColumnFamily.named(chunk.getColumnFamily());
+        if (family == null || !ColumnFamily.replicated().contains(family)) {
             throw new IOException(
-                    "received a snapshot chunk before the header or with an unknown kind");
+                    "a snapshot chunk names column family \""
+                            + chunk.getColumnFamily()
+                            + "\", which is not replicated");
         }
         checkSpace.accept(0);
-        List<Path> filesOfKind = files.computeIfAbsent(chunk.getKind(), kind -> new ArrayList<>());
+        List<Path> familyFiles = files.computeIfAbsent(family, _ -> new ArrayList<>());
         FileChannel file = currentFile;
-        if (chunk.getFile() == filesOfKind.size()) {
+        if (chunk.getFile() == familyFiles.size()) {
             closeFile();
             Path next =
-                    stagingDirectory.resolve(chunk.getKind() + "-" + filesOfKind.size() + ".table");
-            filesOfKind.add(next);
+                    stagingDirectory.resolve(family.familyName() + "-" + familyFiles.size() + ".table");
+            familyFiles.add(next);
             file = FileChannel.open(next, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE);
             currentFile = file;
         }
-        if (file == null || chunk.getFile() != filesOfKind.size() - 1) {
+        if (file == null || chunk.getFile() != familyFiles.size() - 1) {
             throw new IOException("received a snapshot chunk out of file order");
         }
         ByteBuffer data = chunk.getData().asReadOnlyByteBuffer();

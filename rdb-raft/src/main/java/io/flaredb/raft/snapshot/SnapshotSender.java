@@ -6,11 +6,11 @@ import io.flaredb.proto.raft.FetchRegionResponse;
 import io.flaredb.proto.raft.RegionChunk;
 import io.flaredb.proto.raft.RegionHeader;
 import io.flaredb.proto.raft.RegionTrailer;
-import io.flaredb.proto.raft.TableKind;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.transport.SnapshotSource;
 import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
@@ -199,18 +199,21 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                     FetchRegionResponse.newBuilder()
                             .setHeader(
                                     RegionHeader.newBuilder()
-                                            .setAppliedIndex(snapshotFiles.appliedIndex())
-                                            .setVersionFloor(snapshotFiles.versionFloor())
+                                            .setAppliedIndex(snapshotFiles.applyState().appliedIndex())
+                                            .setVersionFloor(snapshotFiles.applyState().versionFloor())
+                                            .setHighestVersion(snapshotFiles.applyState().highestVersion())
                                             .setSizeBytes(sizeBytes(directory))
                                             .setSnapshot(ByteString.copyFrom(encodedMeta))
                                             .setDescription(
                                                     ByteString.copyFrom(
                                                             group.machine().snapshotMetadata())))
                             .build());
-            transfer.sendFiles(TableKind.TABLE_KIND_RAW, snapshotFiles.raw());
-            FailPoint.HALF_SENT.reached();
-            transfer.sendFiles(TableKind.TABLE_KIND_CAS, snapshotFiles.cas());
-            transfer.sendFiles(TableKind.TABLE_KIND_REQUESTS, snapshotFiles.requests());
+            for (ColumnFamily family : ColumnFamily.replicated()) {
+                transfer.sendFiles(family, snapshotFiles.of(family));
+                if (family == ColumnFamily.replicated().getFirst()) {
+                    FailPoint.HALF_SENT.reached();
+                }
+            }
             transfer.finish();
         } finally {
             ReceivedSnapshot.delete(directory);
@@ -282,18 +285,19 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
             responses.onNext(part);
         }
 
-        void sendFiles(TableKind kind, List<Path> files) throws IOException, InterruptedException {
+        void sendFiles(ColumnFamily family, List<Path> files)
+                throws IOException, InterruptedException {
             ByteBuffer buffer = ByteBuffer.allocate(CHUNK_BYTES);
             for (int i = 0; i < files.size(); i++) {
                 try (FileChannel file = FileChannel.open(files.get(i))) {
                     while (file.read(buffer.clear()) >= 0) {
-                        sendChunk(kind, i, buffer.flip());
+                        sendChunk(family, i, buffer.flip());
                     }
                 }
             }
         }
 
-        private void sendChunk(TableKind kind, int file, ByteBuffer data)
+        private void sendChunk(ColumnFamily family, int file, ByteBuffer data)
                 throws IOException, InterruptedException {
             long waitNanos = rateLimiter.reserve(data.remaining(), System.nanoTime());
             long sendAtNanos = System.nanoTime() + waitNanos;
@@ -309,7 +313,7 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                     FetchRegionResponse.newBuilder()
                             .setChunk(
                                     RegionChunk.newBuilder()
-                                            .setKind(kind)
+                                            .setColumnFamily(family.familyName())
                                             .setFile(file)
                                             .setData(ByteString.copyFrom(data)))
                             .build());

@@ -2,16 +2,15 @@ package io.flaredb.raft.snapshot;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
-
 import com.google.protobuf.ByteString;
 import io.flaredb.proto.raft.FetchRegionResponse;
 import io.flaredb.proto.raft.RegionChunk;
 import io.flaredb.proto.raft.RegionHeader;
 import io.flaredb.proto.raft.RegionTrailer;
-import io.flaredb.proto.raft.TableKind;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
+import io.flaredb.storage.ColumnFamily;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -60,7 +59,7 @@ class SnapshotReceiverTest {
                 FetchRegionResponse.newBuilder()
                         .setChunk(
                                 RegionChunk.newBuilder()
-                                        .setKind(TableKind.TABLE_KIND_RAW)
+                                        .setColumnFamily(ColumnFamily.RAW.familyName())
                                         .setData(records))
                         .build());
         receiver.onNext(
@@ -150,6 +149,6 @@ class SnapshotReceiverTest {
 
     private String content() throws IOException {
         return Files.readString(
-                directory.resolve(TableKind.TABLE_KIND_RAW + "-0.table"), StandardCharsets.UTF_8);
+                directory.resolve(ColumnFamily.RAW.familyName() + "-0.table"), StandardCharsets.UTF_8);
     }
 }

@@ -10,14 +10,17 @@ import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
+import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.StorageException;
+import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.raftlog.RaftLog;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Random;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -100,7 +103,9 @@ class SnapshotTransferTest {
         long behind = createLaggingFollower();
         TestStore broken = cluster.open(behind);
         SnapshotFiles lost =
-                new SnapshotFiles(1, 0, List.of(dir.resolve("absent")), List.of(), List.of());
+                new SnapshotFiles(
+                        ApplyState.NONE.withAppliedIndex(1),
+                        Map.of(ColumnFamily.RAW, List.of(dir.resolve("absent"))));
         assertThatThrownBy(() ->
                         broken.engine
                                 .replicas()

@@ -1,10 +1,8 @@
 package io.flaredb.raft.testing;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
@@ -46,16 +44,14 @@ public final class PutStateMachine implements StateMachine<Long> {
         List<Long> indexes = new ArrayList<>();
         applyLock.lock();
         applyLock.unlock();
-        try (StorageBatch batch = engine.replicas().newBatch()) {
+        try (StorageBatch batch = engine.replicas().newBatch(region)) {
             for (Entry entry : entries) {
                 String[] parts = new String(entry.bytes(), UTF_8).split("=", 2);
                 if (parts[0].equals("fail")) {
                     throw new IllegalStateException(parts[1]);
                 }
-                batch.apply(
-                        region,
-                        entry.index(),
-                        new Command.RawPut(key(region, parts[0]), Bytes.utf8(parts[1])));
+                batch.advanceTo(entry.index());
+                batch.put(key(region, parts[0]), Bytes.utf8(parts[1]));
                 indexes.add(entry.index());
                 lastDecoded = entry.decoded();
             }

@@ -1,6 +1,7 @@
 package io.flaredb.server.apply;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
@@ -36,7 +37,16 @@ public final class ChecksumWorker implements AutoCloseable {
      * @param onFatal told of damaged records
      */
     public ChecksumWorker(StorageEngine engine, Consumer<Throwable> onFatal) {
-        this(engine.replicas()::checksum, onFatal);
+        this(
+                (region, range, cancelled, executor) ->
+                        engine.replicas()
+                                .checksum(
+                                        region,
+                                        range,
+                                        KvStateMachine.CANONICALIZER,
+                                        cancelled,
+                                        executor),
+                onFatal);
     }
 
     ChecksumWorker(Computing computing, Consumer<Throwable> onFatal) {

@@ -227,7 +227,7 @@ public final class HeartbeatTask implements Runnable {
         for (RegionPeer region : regions.all()) {
             if (region.leads()
                     && hasLedFor(rememberFor, region)
-                    && engine.replicas().requestsIdleSinceMillis(region.id()) < beforeMillis) {
+                    && region.stateMachine().sessions().idleSinceMillis() < beforeMillis) {
                 region.propose(new RaftCommand.ExpireSessions(beforeMillis))
                         .exceptionally(failure -> {
                             log.debug("region {} forgets later: {}", region.id(), failure);

@@ -1,5 +1,6 @@
 package io.flaredb.server.region;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -393,7 +394,7 @@ public final class ConfChangeCoordinator {
                         .clearPeers()
                         .addAllPeers(members)
                         .build();
-        region.propose(new RaftCommand.UpdateRegion(next));
+        region.propose(new RaftCommand.UpdateRegion(Bytes.wrap(next.toByteArray())));
     }
 
     private static boolean isSame(List<Peer> some, List<Peer> others) {

@@ -284,8 +284,7 @@ public final class PeerRegistry {
                         ? new RaftConfiguration(peer.peers())
                         : RaftConfiguration.UNKNOWN;
         RegionStateMachine machine =
-                new RegionStateMachine(
-                        engine, peer.id(), peer.range(), peer, peer.checks(), digests);
+                new RegionStateMachine(engine, peer.stateMachine(), peer, peer.checks(), digests);
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);
         peer.started(group, () -> soon("region-removal", () -> removed(peer)));

@@ -5,6 +5,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.ApplyResult;
+import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.proto.meta.Peer;
@@ -44,6 +45,7 @@ public final class RegionPeer implements RegionStateMachine.Description {
     private final RegionId id;
     private final KeyRange range;
     private final Peer self;
+    private final KvStateMachine stateMachine;
     private final ChecksumResults checks = new ChecksumResults();
     private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
     private final AtomicBoolean changing = new AtomicBoolean();
@@ -75,6 +77,7 @@ public final class RegionPeer implements RegionStateMachine.Description {
         this.id = new RegionId(descriptor.getId());
         this.range = rangeOf(descriptor);
         this.self = self;
+        this.stateMachine = new KvStateMachine(engine.replicas(), id, range, null);
         this.proposals = new ProposalBatcher(this::proposeToGroup, inStore);
     }
 
@@ -113,6 +116,11 @@ public final class RegionPeer implements RegionStateMachine.Description {
 
     public KeyRange range() {
         return range;
+    }
+
+    /** Returns the replica's key-value state machine. */
+    public KvStateMachine stateMachine() {
+        return stateMachine;
     }
 
     public Region descriptor() {

@@ -185,10 +185,12 @@ class IdempotentWriteTest {
                 .atMost(Duration.ofSeconds(30))
                 .until(() ->
                         store.node()
-                                        .engine()
-                                        .replicas()
-                                        .requestsIdleSinceMillis(
-                                                store.node().regions().iterator().next().id())
+                                        .regions()
+                                        .iterator()
+                                        .next()
+                                        .stateMachine()
+                                        .sessions()
+                                        .idleSinceMillis()
                                 == Long.MAX_VALUE);
     }
 

@@ -2,7 +2,6 @@ package io.flaredb.storage.cache;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.buffer.WriteBuffer;
 import io.flaredb.storage.mutation.Mutation;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -19,11 +18,11 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>What is read here is what RocksDB would answer, at every moment. Whoever changes records shuts
  * their sets before RocksDB has the change ({@link #shut}) and opens them with the new contents
- * afterwards ({@link #open}); meanwhile reads pass the cache by. Records that were {@link
- * WriteBuffer pending} are only {@link #replace replaced}, since they were read there until now.
- * Whoever brings a record from RocksDB must have asked for a stamp before ({@link #stamp}): if its
- * set was shut or changed since then, or any records were replaced, it may be old and is dropped. A
- * read holds only if the set's state was the same before and after (a seqlock).
+ * afterwards ({@link #open}); meanwhile reads pass the cache by. Records that were in the write
+ * buffer are only {@link #replace replaced}, since they were read there until now. Whoever brings a
+ * record from RocksDB must have asked for a stamp before ({@link #stamp}): if its set was shut or
+ * changed since then, or any records were replaced, it may be old and is dropped. A read holds only
+ * if the set's state was the same before and after (a seqlock).
  *
  * <p>Any thread.
  */
@@ -249,8 +248,13 @@ public final class RowCache implements AutoCloseable {
         return slots.find(set, hash, change.family(), change.key().unsafeArray());
     }
 
-    /** Runs what changes any number of records; meanwhile all reads pass by, then it is empty. */
-    public void emptyAround(Runnable change) {
+    /** A write that may change any number of keys. */
+    public interface BulkChange<X extends Exception> {
+        void run() throws X;
+    }
+
+    /** Runs a bulk change. Reads bypass the cache meanwhile, and the cache is empty afterwards. */
+    public <X extends Exception> void emptyAround(BulkChange<X> change) throws X {
         for (long set = 0; set < memory.byteSize() && !closed; set += CacheLayout.SET_BYTES) {
             shut(set);
         }

@@ -1,64 +1,92 @@
 package io.flaredb.storage.cas;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.CommandResult;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.engine.KvReader;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.storage.mutation.RangeDeletion;
+import io.flaredb.storage.mutation.WriteSet;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Set;
+import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The rules of versions, and what they have come to so far in one batch. A key that exists goes up
- * by one with each swap. A key that is created gets a version above the region's version floor,
- * which is at least that of every record ever deleted there: so no version comes twice.
+ * Evaluates the CAS writes of one batch in one region. This is the only implementation of the
+ * version rule:
+ *
+ * <ul>
+ *   <li>Writing an existing key increments its version.
+ *   <li>Creating a key assigns the region's version floor plus one.
+ *   <li>Deleting a key raises the floor to that key's version.
+ *   <li>Deleting a range raises the floor to the highest version ever assigned in the region.
+ * </ul>
+ *
+ * <p>A key therefore never has the same version twice, and no tombstones are needed. Each write
+ * sees the earlier writes of the batch, so the outcomes do not depend on how writes are grouped
+ * into batches. A method that throws changes nothing. Not thread-safe.
  */
 public final class CasEvaluator {
-    private final KvReader stored;
-    private final Map<Bytes, @Nullable CasValue> changed = new HashMap<>(); // null: deleted
-    private @Nullable Bytes lastRead;
-    private @Nullable CasValue lastRecord; // stored under it; null: none
+    /** The CAS entries that were committed before the batch. */
+    public interface CommittedState {
+        /** Returns the key's version, or 0 if the key is absent. */
+        long version(Bytes key);
 
-    /** What came of a command, and where its region stands behind it. */
-    public record Decision(CommandResult outcome, ApplyState after) {}
-
-    public CasEvaluator(KvReader stored) {
-        this.stored = stored;
+        /** Returns the key's version and value, or null if the key is absent. */
+        @Nullable CasValue getVersioned(Bytes key);
     }
 
-    /**
-     * @param reached where the region stands with this command counted as applied; so in all
-     *     methods
-     */
-    public Decision swap(ApplyState reached, Bytes key, long expected, Bytes value) {
-        long version = version(key);
-        if (version != expected) {
-            return conflict(reached, current(key));
-        }
-        long next = nextVersion(key, version, reached);
-        changed.put(key, new CasValue(next, value));
-        return new Decision(new CommandResult.Swapped(next), reached);
+    private final CommittedState committed;
+    private final KeyRangeSet deletedRanges = new KeyRangeSet();
+
+    /** Overrides {@link #deletedRanges}. A null value marks a deleted key. */
+    private Map<Bytes, @Nullable CasValue> written = new HashMap<>();
+
+    private long versionFloor;
+    private long highestVersion;
+
+    // The last committed value that was read. Conflicts on a contended key share one copy.
+    private @Nullable Bytes lastReadKey;
+    private @Nullable CasValue lastReadValue;
+
+    /** Starts a batch from the region's committed version counters. */
+    public CasEvaluator(CommittedState committed, ApplyState state) {
+        this.committed = committed;
+        this.versionFloor = state.versionFloor();
+        this.highestVersion = state.highestVersion();
     }
 
-    public Decision delete(ApplyState reached, Bytes key, long expected) {
-        long version = version(key);
-        if (version != expected) {
-            return conflict(reached, current(key));
-        }
-        if (version != 0) {
-            changed.put(key, null);
-        }
-        return new Decision(new CommandResult.Swapped(0), reached.withFloorAtLeast(version));
+    /** Writes the key unconditionally and returns its new version. */
+    public long put(Bytes key, Bytes value) {
+        return write(key, nextVersion(key, version(key)), value);
     }
 
-    /** Finds out everything before it changes anything, since it may be refused on the way. */
-    public Decision batch(ApplyState reached, List<CasStep> steps) {
+    /** Writes the key if it has the expected version. */
+    public CasOutcome compareAndSwap(Bytes key, long expectedVersion, Bytes value) {
+        if (version(key) != expectedVersion) {
+            return conflict(key);
+        }
+        return new CasOutcome.Swapped(write(key, nextVersion(key, expectedVersion), value));
+    }
+
+    /** Deletes the key if it has the expected version. */
+    public CasOutcome compareAndDelete(Bytes key, long expectedVersion) {
+        if (version(key) != expectedVersion) {
+            return conflict(key);
+        }
+        delete(key, expectedVersion);
+        return new CasOutcome.Swapped(0);
+    }
+
+    /** Executes all steps if every key has its expected version, and none otherwise. */
+    public CasBatchOutcome compareAndSwapAll(List<CasStep> steps) {
         List<Long> versions = new ArrayList<>(steps.size());
         Set<Bytes> keys = new HashSet<>();
         boolean conflict = false;
@@ -71,83 +99,109 @@ public final class CasEvaluator {
             conflict |= version != step.expectedVersion();
         }
         if (conflict) {
-            return new Decision(new CommandResult.BatchConflict(versions), reached);
+            return new CasBatchOutcome(false, versions);
         }
+        // Compute every version before the first change, because nextVersion may throw.
         List<Long> next = new ArrayList<>(steps.size());
-        ApplyState after = reached;
         for (CasStep step : steps) {
-            long version = step.expectedVersion();
-            switch (step) {
-                case CasStep.Swap swap -> next.add(nextVersion(swap.key(), version, reached));
-                case CasStep.Delete _ -> {
-                    next.add(0L);
-                    after = after.withFloorAtLeast(version);
-                }
-                case CasStep.Check _ -> next.add(version);
-            }
+            next.add(
+                    switch (step) {
+                        case CasStep.Swap _ -> nextVersion(step.key(), step.expectedVersion());
+                        case CasStep.Delete _ -> 0L;
+                        case CasStep.Check _ -> step.expectedVersion();
+                    });
         }
         for (int i = 0; i < steps.size(); i++) {
             switch (steps.get(i)) {
-                case CasStep.Swap(Bytes key, long _, Bytes value) ->
-                        changed.put(key, new CasValue(next.get(i), value));
-                case CasStep.Delete(Bytes key, long version) -> {
-                    if (version != 0) {
-                        changed.put(key, null);
-                    }
-                }
+                case CasStep.Swap(Bytes key, long _, Bytes value) -> write(key, next.get(i), value);
+                case CasStep.Delete(Bytes key, long version) -> delete(key, version);
                 case CasStep.Check _ -> {}
             }
         }
-        return new Decision(new CommandResult.BatchSwapped(next), after);
+        return new CasBatchOutcome(true, next);
     }
 
-    public void addTo(List<Mutation> changes) {
-        changed.forEach((key, record) -> {
-            byte[] stored = record == null ? null : CasRecord.encode(record);
-            changes.add(new Mutation(ColumnFamily.CAS, key, stored));
-        });
+    /** Deletes every key in a range without reading any. The range must not be empty. */
+    public void deleteRange(KeyRange range) {
+        // Batches without range deletions keep the faster hash map.
+        NavigableMap<Bytes, @Nullable CasValue> sorted =
+                written instanceof NavigableMap<Bytes, @Nullable CasValue> already
+                        ? already
+                        : new TreeMap<Bytes, @Nullable CasValue>(written);
+        sorted.subMap(range.startInclusive(), KeyRangeSet.endOf(range)).clear();
+        written = sorted;
+        deletedRanges.add(range);
+        versionFloor = maxUnsigned(versionFloor, highestVersion);
     }
 
-    private static Decision conflict(ApplyState reached, @Nullable CasValue current) {
-        CommandResult outcome =
-                current == null
-                        ? new CommandResult.Conflict(0, null)
-                        : new CommandResult.Conflict(current.version(), current.value());
-        return new Decision(outcome, reached);
+    /** Returns the region's apply state after the writes so far. */
+    public ApplyState applyState(long appliedIndex) {
+        return new ApplyState(appliedIndex, versionFloor, highestVersion);
     }
 
-    /** 0: the key is absent. */
-    private long version(Bytes key) {
-        CasValue waiting = changed.get(key);
-        if (waiting != null) {
-            return waiting.version();
+    /** Adds the net effect of the batch to {@code writes}. */
+    public void addTo(WriteSet writes) {
+        for (KeyRange range : deletedRanges.ranges()) {
+            writes.add(new RangeDeletion(ColumnFamily.CAS, range));
         }
-        return changed.containsKey(key) ? 0 : stored.version(key);
+        written.forEach((key, value) ->
+                writes.add(
+                        new Mutation(
+                                ColumnFamily.CAS,
+                                key,
+                                value == null ? null : CasRecord.encode(value))));
     }
 
-    private @Nullable CasValue current(Bytes key) {
-        CasValue waiting = changed.get(key);
-        return waiting != null || changed.containsKey(key) ? waiting : read(key);
+    private long write(Bytes key, long version, Bytes value) {
+        written.put(key, new CasValue(version, value));
+        highestVersion = maxUnsigned(highestVersion, version);
+        return version;
     }
 
-    /** Many may be refused on one key, and share what they are told: nothing changes it yet. */
-    private @Nullable CasValue read(Bytes key) {
-        if (lastRead == null || !lastRead.equals(key)) {
-            lastRecord = stored.getVersioned(key);
-            lastRead = key;
+    private void delete(Bytes key, long version) {
+        if (version != 0) {
+            written.put(key, null);
+            versionFloor = maxUnsigned(versionFloor, version);
         }
-        return lastRecord;
     }
 
-    /**
-     * @param version the key is at; 0: it is absent
-     */
-    private static long nextVersion(Bytes key, long version, ApplyState progress) {
-        long last = version == 0 ? progress.versionFloor() : version;
+    private long nextVersion(Bytes key, long currentVersion) {
+        long last = currentVersion == 0 ? versionFloor : currentVersion;
         if (last == -1L) {
             throw new IllegalArgumentException(
                     "key " + key + " has no version left above " + Long.toUnsignedString(last));
         }
         return last + 1;
+    }
+
+    private long version(Bytes key) {
+        CasValue uncommitted = written.get(key);
+        if (uncommitted != null) {
+            return uncommitted.version();
+        }
+        return isDeleted(key) ? 0 : committed.version(key);
+    }
+
+    private CasOutcome conflict(Bytes key) {
+        CasValue current = written.get(key);
+        if (current == null && !isDeleted(key)) {
+            if (!key.equals(lastReadKey)) {
+                lastReadValue = committed.getVersioned(key);
+                lastReadKey = key;
+            }
+            current = lastReadValue;
+        }
+        return current == null
+                ? new CasOutcome.Conflict(0, null)
+                : new CasOutcome.Conflict(current.version(), current.value());
+    }
+
+    /** Valid only for a key that has no uncommitted value. */
+    private boolean isDeleted(Bytes key) {
+        return written.containsKey(key) || deletedRanges.contains(key);
+    }
+
+    private static long maxUnsigned(long a, long b) {
+        return Long.compareUnsigned(a, b) >= 0 ? a : b;
     }
 }

@@ -1,21 +1,20 @@
 package io.flaredb.storage.cas;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.Command;
 
-/** A part of a {@link Command.CasBatch}. */
+/** One conditional operation in an all-or-nothing group of CAS writes. */
 public sealed interface CasStep {
     Bytes key();
 
-    /** The version the key must be at, unsigned; 0: it must be absent. */
+    /** Returns the version that the key must have, unsigned; 0 means that it must be absent. */
     long expectedVersion();
 
     /** Writes {@code value}. */
     record Swap(Bytes key, long expectedVersion, Bytes value) implements CasStep {}
 
-    /** Removes the record if there is one. */
+    /** Deletes the key if it exists. */
     record Delete(Bytes key, long expectedVersion) implements CasStep {}
 
-    /** Changes nothing. */
+    /** Only checks the version. */
     record Check(Bytes key, long expectedVersion) implements CasStep {}
 }

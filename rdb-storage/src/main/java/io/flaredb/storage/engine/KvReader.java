@@ -2,20 +2,24 @@ package io.flaredb.storage.engine;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.bytes.SizeLimits;
 import io.flaredb.storage.BatchPage;
 import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.CountPage;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.cas.CasEntry;
+import io.flaredb.storage.cas.CasEvaluator;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.Range;
 import org.rocksdb.ReadOptions;
@@ -23,158 +27,221 @@ import org.rocksdb.Slice;
 import org.rocksdb.Snapshot;
 
 /**
- * Reads raw and compare-and-swap records; what each method means stands at the engine's. Single
- * records come from the cache if they are there: what RocksDB has verified once.
+ * Reads committed raw and CAS entries. {@link StorageEngine} documents the operations.
+ *
+ * <p>A point read checks the write buffer, then the row cache, then RocksDB. Range and multi-key
+ * reads drain the write buffer and use one RocksDB snapshot. Thread-safe.
  */
-public final class KvReader {
-    private final RocksHandle live;
+final class KvReader implements CasEvaluator.CommittedState {
+    /**
+     * Bounds the work of one keys-only scan or count. RocksDB stores values with their keys, so it
+     * reads them from disk even when they are not returned.
+     */
+    static final long MAX_SKIPPED_VALUE_BYTES = 64L << 20;
 
-    KvReader(RocksHandle live) {
-        this.live = live;
+    private final RocksHandle handle;
+
+    KvReader(RocksHandle handle) {
+        this.handle = handle;
     }
 
     @Nullable Bytes get(Bytes key) {
-        byte[] value = stored(ColumnFamily.RAW, key);
+        byte[] value = read(ColumnFamily.RAW, key, Integer.MAX_VALUE, RocksStore::get);
         return value == null ? null : Bytes.wrap(value);
     }
 
+    @Override
     public @Nullable CasValue getVersioned(Bytes key) {
-        byte[] record = stored(ColumnFamily.CAS, key);
-        return record == null ? null : CasRecord.decode(key, record);
+        byte[] stored = read(ColumnFamily.CAS, key, Integer.MAX_VALUE, RocksStore::get);
+        return stored == null ? null : CasRecord.decode(key, stored);
     }
 
-    /** Of a compare-and-swap record; 0: there is none. */
+    @Override
     public long version(Bytes key) {
-        byte[] start = read(ColumnFamily.CAS, key, Long.BYTES, RocksStore::get);
-        return start == null ? 0 : CasRecord.version(key, start);
+        byte[] prefix = read(ColumnFamily.CAS, key, Long.BYTES, RocksStore::get);
+        return prefix == null ? 0 : CasRecord.version(key, prefix);
     }
 
     void prefetchVersions(List<Bytes> keys) {
-        live.prefetch(ColumnFamily.CAS, keys);
+        handle.prefetch(ColumnFamily.CAS, keys);
     }
 
     @Nullable Bytes getFromMemory(Bytes key) {
-        byte[] value = inMemory(ColumnFamily.RAW, key);
+        byte[] value = read(ColumnFamily.RAW, key, Integer.MAX_VALUE, RocksStore::getFromMemory);
         return value == null ? null : Bytes.wrap(value);
     }
 
     @Nullable CasValue getVersionedFromMemory(Bytes key) {
-        byte[] record = inMemory(ColumnFamily.CAS, key);
-        return record == null ? null : CasRecord.decode(key, record);
+        byte[] stored = read(ColumnFamily.CAS, key, Integer.MAX_VALUE, RocksStore::getFromMemory);
+        return stored == null ? null : CasRecord.decode(key, stored);
     }
 
-    private byte @Nullable [] inMemory(ColumnFamily family, Bytes key) {
-        return read(family, key, Integer.MAX_VALUE, RocksStore::getFromMemory);
+    BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes) {
+        return getAll(ColumnFamily.RAW, keys, maxBytes, KvReader::rawEntry);
     }
 
-    BatchPage getAll(List<Bytes> keys, long maxBytes) {
-        return live.use(database -> {
-            // RocksDB's own call for many keys answers a damaged one as if it were absent.
-            Snapshot snapshot = database.snapshot();
+    BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
+        return getAll(ColumnFamily.CAS, keys, maxBytes, KvReader::casEntry);
+    }
+
+    /** Reads the keys one by one, because RocksDB's multiGet reports a corrupt key as absent. */
+    private <E> BatchPage<E> getAll(
+            ColumnFamily family,
+            List<Bytes> keys,
+            long maxBytes,
+            BiFunction<Bytes, byte[], E> decode) {
+        return handle.use(store -> {
+            Snapshot snapshot = store.snapshot();
             try (ReadOptions options = new ReadOptions().setSnapshot(snapshot)) {
-                return batchPage(database, options, keys, maxBytes);
+                List<E> found = new ArrayList<>();
+                long bytes = 0;
+                for (int i = 0; i < keys.size(); i++) {
+                    Bytes key = keys.get(i);
+                    byte[] stored = store.get(family, options, key.unsafeArray());
+                    if (stored != null) {
+                        bytes += key.size() + stored.length;
+                        if (bytes > maxBytes && !found.isEmpty()) {
+                            return new BatchPage<>(found, i);
+                        }
+                        found.add(decode.apply(key, stored));
+                    }
+                }
+                return new BatchPage<>(found, keys.size());
             } finally {
-                database.release(snapshot);
+                store.release(snapshot);
             }
         });
     }
 
-    private static BatchPage batchPage(
-            RocksStore database, ReadOptions options, List<Bytes> keys, long maxBytes) {
-        List<RawEntry> found = new ArrayList<>();
-        long bytes = 0;
-        for (int i = 0; i < keys.size(); i++) {
-            Bytes key = keys.get(i);
-            byte[] value = database.get(ColumnFamily.RAW, options, key.unsafeArray());
-            if (value != null) {
-                bytes += key.size() + value.length;
-                if (bytes > maxBytes && !found.isEmpty()) {
-                    return new BatchPage(found, i);
+    ScanPage<RawEntry> scan(RangeScan scan) {
+        return handle.use(store -> scan(store, ColumnFamily.RAW, scan, 0, KvReader::rawEntry));
+    }
+
+    ScanPage<CasEntry> scanVersioned(RangeScan scan) {
+        return handle.use(
+                store -> scan(store, ColumnFamily.CAS, scan, Long.BYTES, KvReader::casEntry));
+    }
+
+    /**
+     * @param headerBytes the length of the stored value's prefix that a keys-only scan still reads
+     */
+    private static <E> ScanPage<E> scan(
+            RocksStore store,
+            ColumnFamily family,
+            RangeScan scan,
+            int headerBytes,
+            BiFunction<Bytes, byte[], E> decode) {
+        List<E> entries = new ArrayList<>();
+        long returnedBytes = 0;
+        long skippedBytes = 0;
+        Bytes lastKey = null;
+        try (RangeCursor cursor = store.cursor(family, scan.range(), scan.reverse())) {
+            while (cursor.next()) {
+                Bytes key = Bytes.wrap(cursor.key());
+                Bytes resumeKey = scan.reverse() ? lastKey : key;
+                if (entries.size() == scan.limit() || skippedBytes >= MAX_SKIPPED_VALUE_BYTES) {
+                    return new ScanPage<>(entries, resumeKey);
                 }
-                found.add(new RawEntry(key, Bytes.wrap(value)));
+                byte[] stored;
+                if (scan.keysOnly()) {
+                    int size = cursor.valueSize();
+                    skippedBytes += size;
+                    stored = cursor.valuePrefix(Math.min(headerBytes, size));
+                } else {
+                    stored = cursor.value();
+                }
+                returnedBytes += key.size() + stored.length;
+                if (returnedBytes > scan.maxBytes() && !entries.isEmpty()) {
+                    return new ScanPage<>(entries, resumeKey);
+                }
+                entries.add(decode.apply(key, stored));
+                lastKey = key;
             }
         }
-        return new BatchPage(found, keys.size());
+        return new ScanPage<>(entries, null);
     }
 
-    ScanPage<RawEntry> scan(KeyRange range, int limit, long maxBytes) {
-        RangeScan scan = new RangeScan(ColumnFamily.RAW, range, limit, maxBytes);
-        return live.use(database ->
-                scan.read(database, (key, value) -> new RawEntry(key, Bytes.wrap(value))));
-    }
-
-    ScanPage<CasEntry> scanVersioned(KeyRange range, int limit, long maxBytes) {
-        RangeScan scan = new RangeScan(ColumnFamily.CAS, range, limit, maxBytes);
-        return live.use(database -> scan.read(database, KvReader::versionedEntry));
+    CountPage count(ColumnFamily family, KeyRange range, int limit) {
+        if (limit < 1) {
+            throw new IllegalArgumentException("count limit is " + limit + ": must be at least 1");
+        }
+        return handle.use(store -> {
+            long count = 0;
+            long skippedBytes = 0;
+            try (RangeCursor cursor = store.cursor(family, range, false)) {
+                for (; cursor.next(); count++) {
+                    if (count == limit || skippedBytes >= MAX_SKIPPED_VALUE_BYTES) {
+                        return new CountPage(count, Bytes.wrap(cursor.key()));
+                    }
+                    skippedBytes += cursor.valueSize();
+                }
+            }
+            return new CountPage(count, null);
+        });
     }
 
     long[] approximateSizesBytes(List<KeyRange> ranges) {
-        return live.use(database -> {
+        return handle.use(store -> {
             List<Slice> bounds = new ArrayList<>();
             try {
-                List<Range> between = new ArrayList<>();
+                List<Range> nativeRanges = new ArrayList<>();
                 for (KeyRange range : ranges) {
-                    byte[] start = range.startInclusive().unsafeArray();
-                    Slice from = new Slice(start);
+                    Bytes end = range.isEmpty() ? range.startInclusive() : KeyRangeSet.endOf(range);
+                    Slice from = new Slice(range.startInclusive().unsafeArray());
                     bounds.add(from);
-                    Slice to = new Slice(range.isEmpty() ? start : endOf(range));
+                    Slice to = new Slice(end.unsafeArray());
                     bounds.add(to);
-                    between.add(new Range(from, to));
+                    nativeRanges.add(new Range(from, to));
                 }
-                long[] raw = database.approximateSizesBytes(ColumnFamily.RAW, between);
-                long[] versioned = database.approximateSizesBytes(ColumnFamily.CAS, between);
-                Arrays.setAll(raw, i -> raw[i] + versioned[i]);
-                return raw;
+                long[] totals = new long[ranges.size()];
+                for (ColumnFamily family : ColumnFamily.replicated()) {
+                    if (family.isKeyedByUserKey()) {
+                        long[] sizes = store.approximateSizesBytes(family, nativeRanges);
+                        Arrays.setAll(totals, i -> totals[i] + sizes[i]);
+                    }
+                }
+                return totals;
             } finally {
                 bounds.forEach(Slice::close);
             }
         });
     }
 
-    private byte @Nullable [] stored(ColumnFamily family, Bytes key) {
-        return read(family, key, Integer.MAX_VALUE, RocksStore::get);
-    }
-
-    private interface Reading {
-        byte @Nullable [] of(RocksStore database, ColumnFamily family, byte[] key);
+    private interface PointRead {
+        byte @Nullable [] read(RocksStore store, ColumnFamily family, byte[] key);
     }
 
     /**
-     * @param enoughBytes from the record's beginning; there may be more
+     * @param neededBytes the length of the value's prefix that the caller needs; the result may be
+     *     longer
      */
     private byte @Nullable [] read(
-            ColumnFamily family, Bytes key, int enoughBytes, Reading reading) {
-        Mutation pending = live.pending(family, key);
-        if (pending != null) {
-            return pending.stored();
+            ColumnFamily family, Bytes key, int neededBytes, PointRead onCacheMiss) {
+        Mutation buffered = handle.pending(family, key);
+        if (buffered != null) {
+            return buffered.stored();
         }
-        RowCache cache = live.cache();
+        RowCache cache = handle.cache();
         byte[] array = key.unsafeArray();
-        byte[] cached = cache.get(family, array, enoughBytes);
+        byte[] cached = cache.get(family, array, neededBytes);
         if (cached != null) {
             return cached;
         }
         long stamp = cache.stamp(family, array);
         byte[] stored =
-                live.<byte @Nullable []>use(database -> reading.of(database, family, array));
+                handle.<byte @Nullable []>use(store -> onCacheMiss.read(store, family, array));
         if (stored != null) {
             cache.keep(family, array, stored, stamp);
         }
         return stored;
     }
 
-    private static CasEntry versionedEntry(Bytes key, byte[] stored) {
-        CasValue record = CasRecord.decode(key, stored);
-        return new CasEntry(key, record.version(), record.value());
+    private static RawEntry rawEntry(Bytes key, byte[] stored) {
+        return new RawEntry(key, Bytes.wrap(stored));
     }
 
-    /** The range's end as a key, also if it has none. */
-    static byte[] endOf(KeyRange range) {
-        if (!range.endExclusive().isEmpty()) {
-            return range.endExclusive().unsafeArray();
-        }
-        byte[] key = new byte[SizeLimits.MAX_KEY_BYTES + 1]; // above every key there can be
-        Arrays.fill(key, (byte) 0xff);
-        return key;
+    private static CasEntry casEntry(Bytes key, byte[] stored) {
+        CasValue decoded = CasRecord.decode(key, stored);
+        return new CasEntry(key, decoded.version(), decoded.value());
     }
 }

@@ -1,11 +1,11 @@
 package io.flaredb.storage.engine;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.session.SessionKeys;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.NotWritableException;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.RocksErrors;
@@ -15,15 +15,17 @@ import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine.Filling;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionMetadata;
-import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateKey.Kind;
+import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
 import io.flaredb.storage.raftlog.HardState;
 import io.flaredb.storage.raftlog.RaftLog;
 import io.flaredb.storage.raftlog.RaftLogStore;
+import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
+import io.flaredb.storage.snapshot.Canonicalizer;
 import io.flaredb.storage.snapshot.RegionChecksum;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.flaredb.storage.snapshot.SstExporter;
@@ -36,6 +38,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
+import java.util.function.Function;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.ColumnFamilyHandle;
 import org.rocksdb.RocksDBException;
@@ -67,6 +71,7 @@ public final class ReplicaStorage {
     private final WriteFailureGuard gate;
     private final DiskSpaceMonitor space;
     private final Map<RegionId, RaftLog> logs = new ConcurrentHashMap<>();
+    private final Map<RegionId, Long> generations = new ConcurrentHashMap<>();
     final Object flushing = new Object(); // held while all is flushed
 
     ReplicaStorage(
@@ -93,10 +98,10 @@ public final class ReplicaStorage {
      *
      * @throws NotWritableException if an earlier write failed
      */
-    public StorageBatch newBatch() {
+    public StorageBatch newBatch(RegionId region) {
         gate.needsReopening();
         gate.refuseIfShut();
-        return new StorageBatch(engine, false);
+        return new StorageBatch(engine, region, false);
     }
 
     /**
@@ -227,7 +232,11 @@ public final class ReplicaStorage {
      *     {@link java.util.concurrent.CancellationException} if {@code cancelled} said yes
      */
     public CompletableFuture<RegionChecksum> checksum(
-            RegionId region, KeyRange range, BooleanSupplier cancelled, Executor executor) {
+            RegionId region,
+            KeyRange range,
+            Canonicalizer canonicalizer,
+            BooleanSupplier cancelled,
+            Executor executor) {
         CompletableFuture<RegionChecksum> digest = new CompletableFuture<>();
         CountDownLatch fixed = new CountDownLatch(1);
         executor.execute(() -> {
@@ -235,7 +244,12 @@ public final class ReplicaStorage {
                 digest.complete(
                         live.use(database ->
                                 RegionChecksum.of(
-                                        database, region, range, cancelled, fixed::countDown)));
+                                        database,
+                                        region,
+                                        range,
+                                        canonicalizer,
+                                        cancelled,
+                                        fixed::countDown)));
             } catch (RuntimeException | Error e) {
                 digest.completeExceptionally(e);
             } finally {
@@ -274,24 +288,20 @@ public final class ReplicaStorage {
             long atLeast,
             byte[] snapshot,
             Runnable noteMore) {
-        long index =
-                Long.compareUnsigned(tables.appliedIndex(), atLeast) > 0
-                        ? tables.appliedIndex()
-                        : atLeast;
-        ApplyState reached = new ApplyState(index, tables.versionFloor());
+        ApplyState exported = tables.applyState();
+        ApplyState installed =
+                Long.compareUnsigned(exported.appliedIndex(), atLeast) > 0
+                        ? exported
+                        : exported.withAppliedIndex(atLeast);
         FailPoint.INSTALL_FETCHED.reached();
         mark(region, INSTALLING);
         FailPoint.INSTALL_MARKED.reached();
         clear(region, range);
         FailPoint.INSTALL_CLEARED.reached();
-        makeWay(region, range, tables);
+        compactBeforeIngest(region, range, tables);
         live.cache().emptyAround(() -> ingest(tables));
         FailPoint.INSTALL_INGESTED.reached();
-        engine.commit(
-                false,
-                new WriteSet(RegionMetadata.progress(region, reached), List.of()),
-                Map.of(region, reached));
-        engine.requests().reload(region);
+        commitReplacement(region, new WriteSet(), installed);
         FailPoint.INSTALL_COMMITTED.reached();
         flush();
         FailPoint.INSTALL_FLUSHED.reached();
@@ -304,47 +314,58 @@ public final class ReplicaStorage {
         FailPoint.INSTALLED.reached();
     }
 
-    /** Where many tables come; others go on meanwhile. */
-    private void makeWay(RegionId region, KeyRange range, SnapshotFiles tables) {
-        for (RangeDeletion cleared : deletions(region, range)) {
-            if (tables.of(cleared.family()).size() > FEW_TABLES) {
+    /**
+     * Compacts the deleted ranges that are about to receive many files. Those files would otherwise
+     * land on level 0, above the deleted data, and stall all writes.
+     */
+    private void compactBeforeIngest(RegionId region, KeyRange range, SnapshotFiles snapshot) {
+        for (ColumnFamily family : ColumnFamily.replicated()) {
+            if (snapshot.of(family).size() > FEW_TABLES) {
                 live.<@Nullable Void>use(database -> {
-                    database.compact(cleared);
+                    database.compact(family, family.rangeOf(region, range));
                     return null;
                 });
             }
         }
     }
 
-    private void ingest(SnapshotFiles tables) {
+    private void ingest(SnapshotFiles snapshot) {
         engine.change(database -> {
-            if (!tables.raw().isEmpty()) {
-                database.ingest(ColumnFamily.RAW, names(tables.raw()));
-            }
-            FailPoint.INSTALL_HALF_INGESTED.reached();
-            if (!tables.cas().isEmpty()) {
-                database.ingest(ColumnFamily.CAS, names(tables.cas()));
-            }
-            if (!tables.requests().isEmpty()) {
-                database.ingest(ColumnFamily.REQUESTS, names(tables.requests()));
+            for (ColumnFamily family : ColumnFamily.replicated()) {
+                if (!snapshot.of(family).isEmpty()) {
+                    database.ingest(family, names(snapshot.of(family)));
+                }
+                if (family == ColumnFamily.replicated().getFirst()) {
+                    FailPoint.INSTALL_HALF_INGESTED.reached();
+                }
             }
         });
     }
 
     /**
-     * When the session of the region's numbered writes that is idle for the longest was last
-     * active, in milliseconds of the clock in the log; the largest long: there is none.
+     * Reads a region's entries in a column family that is keyed by region, at a single point in
+     * time.
+     *
+     * @param reader receives the entries in key order; the stream is valid only during the call
+     * @throws IllegalArgumentException if the column family is not keyed by region
      */
-    public long requestsIdleSinceMillis(RegionId region) {
-        return engine.requests().of(region).idleSinceMillis();
+    public <T> T readRegionState(
+            ColumnFamily family, RegionId region, Function<Stream<RawEntry>, T> reader) {
+        StorageBatch.checkKeyedByRegion(family);
+        return live.use(database -> {
+            try (RangeCursor cursor =
+                    database.cursor(family, family.rangeOf(region, KeyRange.ALL), false)) {
+                return reader.apply(cursor.entries());
+            }
+        });
     }
 
     /**
-     * Since when the region remembers the sessions of numbered writes, by their starts: a session
-     * that begins then or later is not taken for a forgotten one. May read from the disk.
+     * Returns a number that changes whenever {@link #install} or {@link #destroy} has replaced the
+     * region's data. State that was cached under a different number is stale.
      */
-    public long requestsRememberedFromMillis(RegionId region) {
-        return engine.requests().of(region).retainedFromMillis();
+    public long generation(RegionId region) {
+        return generations.getOrDefault(region, 0L);
     }
 
     /** Whether an installation was begun and not finished. */
@@ -392,32 +413,20 @@ public final class ReplicaStorage {
                         why));
     }
 
+    /** Deletes the region's entries from every replicated column family, in memory. */
     private void clear(RegionId region, KeyRange range) {
         gate.needsReopening();
-        // Not where there is nothing: what is ingested above a deletion comes to lie on level 0.
-        List<RangeDeletion> needed =
-                live.use(database ->
-                        deletions(region, range).stream()
-                                .filter(deletion -> deletion.isNeeded(database))
-                                .toList());
-        WriteSet nothing = new WriteSet(RegionMetadata.noProgress(region), needed);
-        live.cache()
-                .emptyAround(() -> engine.commit(false, nothing, Map.of(region, ApplyState.NONE)));
-        engine.requests().reload(region);
+        WriteSet writes = new WriteSet();
+        for (ColumnFamily family : ColumnFamily.replicated()) {
+            writes.add(new RangeDeletion(family, family.rangeOf(region, range)));
+        }
+        commitReplacement(region, writes, ApplyState.NONE);
     }
 
-    /** Of all records of a region. */
-    private static List<RangeDeletion> deletions(RegionId region, KeyRange range) {
-        byte[] from = range.startInclusive().unsafeArray();
-        byte[] to = KvReader.endOf(range);
-        KeyRange requests = SessionKeys.range(region);
-        return List.of(
-                new RangeDeletion(ColumnFamily.RAW, from, to),
-                new RangeDeletion(ColumnFamily.CAS, from, to),
-                new RangeDeletion(
-                        ColumnFamily.REQUESTS,
-                        requests.startInclusive().unsafeArray(),
-                        requests.endExclusive().unsafeArray()));
+    private void commitReplacement(RegionId region, WriteSet writes, ApplyState state) {
+        RegionMetadata.addChanges(writes, region, engine.applyState(region), state);
+        engine.commit(false, writes, region, state);
+        generations.merge(region, 1L, Long::sum);
     }
 
     private static List<String> names(List<Path> files) {

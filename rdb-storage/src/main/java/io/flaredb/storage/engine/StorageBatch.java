@@ -1,317 +1,242 @@
 package io.flaredb.storage.engine;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
-import io.flaredb.kv.command.ClientRequestId;
-import io.flaredb.kv.command.Command;
-import io.flaredb.kv.command.CommandResult;
-import io.flaredb.kv.session.DedupResult;
-import io.flaredb.kv.session.ResultCodec;
-import io.flaredb.kv.session.SessionDelta;
-import io.flaredb.kv.session.SessionTable;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.FailPoint;
+import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.WriteFailedException;
+import io.flaredb.storage.cas.CasBatchOutcome;
 import io.flaredb.storage.cas.CasEvaluator;
+import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
-import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Commands that are decided one after another, each seeing the effects of those before it, and then
- * committed together or not at all.
+ * An atomic batch of writes to one region. Writes take effect in call order, and each one sees the
+ * earlier ones. Readers see nothing before {@link #commit()}.
  *
- * <p>The effects wait in lists and maps, which are all there is to look into and all there is to
- * write. RocksDB's indexed batch would do the same with a call into native code per command and a
- * second place where native memory can leak.
+ * <p>A write throws {@link IllegalArgumentException} if a key or value exceeds {@link SizeLimits}
+ * or a key has exhausted its versions, and {@link DataCorruptionException} if it reads a corrupt
+ * entry. A write that throws leaves the batch unchanged and usable. The caller must keep all keys
+ * and ranges within the region. Versions are unsigned, and version 0 means that a key is absent.
  *
- * <p>Belongs to the thread that made it, which must close it: until then no other can write (but
- * see {@link ReplicaStorage#newBatch()}).
+ * <p>The changes are held on the Java heap. RocksDB's indexed write batch would cost a native call
+ * per write and would be another place to leak native memory.
+ *
+ * <p>A batch is confined to the thread that created it, and that thread must close it.
  */
 public final class StorageBatch implements AutoCloseable {
     private final StorageEngine engine;
-    private final List<Mutation> raw = new ArrayList<>(); // of a key the last counts
+    private final RegionId region;
+    private final boolean sync;
+    private final ApplyState committedState;
+    private final WriteSet writes = new WriteSet();
     private final CasEvaluator cas;
-    private final Map<RegionId, ApplyState> progress = new HashMap<>();
-    private final Map<RegionId, SessionDelta> requests = new HashMap<>();
-    private final boolean logged;
-    private @Nullable SharedEntry shared; // null: each command has an index of its own
-    private boolean done;
-    private boolean committed;
-
-    /** An entry of the log with several commands. */
-    private static final class SharedEntry {
-        private final RegionId region;
-        private final long index;
-        private int parts; // so far
-
-        SharedEntry(RegionId region, long index) {
-            this.region = region;
-            this.index = index;
-        }
-
-        boolean isAt(RegionId otherRegion, long otherIndex) {
-            return index == otherIndex && region.equals(otherRegion);
-        }
-    }
-
-    /** Most commands of one index, so that they can be told apart, see {@link #order}. */
-    public static final int MAX_SHARING = 1_024;
+    private long appliedIndex;
+    private boolean finished;
 
     /**
-     * @param logged whether a commit is durable; else it is only kept in memory, in one piece
+     * @param sync whether a commit syncs the WAL; otherwise it writes to memory only
      */
-    StorageBatch(StorageEngine engine, boolean logged) {
+    StorageBatch(StorageEngine engine, RegionId region, boolean sync) {
         this.engine = engine;
-        this.logged = logged;
-        this.cas = new CasEvaluator(engine.records());
+        this.region = region;
+        this.sync = sync;
+        this.committedState = engine.applyState(region);
+        this.appliedIndex = committedState.appliedIndex();
+        this.cas = new CasEvaluator(engine.records(), committedState);
     }
 
     /**
-     * The commands that follow at this index are the parts of one entry: all or none of them are
-     * committed with it.
+     * Advances the region's applied index, which is committed atomically with the writes.
      *
-     * @throws IllegalArgumentException if the index does not exceed the applied one
+     * @param index a log index, unsigned. Log replay must start after {@link
+     *     StorageEngine#appliedIndex}
+     * @throws IllegalArgumentException if {@code index} is not above the current applied index
      */
-    public void share(RegionId region, long index) {
-        reached(region, index);
-        shared = new SharedEntry(region, index);
+    public void advanceTo(long index) {
+        checkOpen();
+        if (Long.compareUnsigned(index, appliedIndex) <= 0) {
+            throw new IllegalArgumentException(
+                    "entry %s of region %s is already applied; the applied index is %s"
+                            .formatted(
+                                    Long.toUnsignedString(index),
+                                    region,
+                                    Long.toUnsignedString(appliedIndex)));
+        }
+        appliedIndex = index;
+    }
+
+    /** Writes a raw key. */
+    public void put(Bytes key, Bytes value) {
+        checkEntry(key, value);
+        writes.add(new Mutation(ColumnFamily.RAW, key, value.unsafeArray()));
+    }
+
+    /** Writes raw keys in list order. If any entry is invalid, none is written. */
+    public void putAll(List<RawEntry> entries) {
+        checkOpen();
+        entries.forEach(entry -> checkEntry(entry.key(), entry.value()));
+        for (RawEntry entry : entries) {
+            writes.add(new Mutation(ColumnFamily.RAW, entry.key(), entry.value().unsafeArray()));
+        }
+    }
+
+    /** Deletes a raw key if it exists. */
+    public void delete(Bytes key) {
+        checkKey(key);
+        writes.add(new Mutation(ColumnFamily.RAW, key, null));
+    }
+
+    /** Deletes all raw keys in a range. */
+    public void deleteRange(KeyRange range) {
+        checkRange(range);
+        if (!range.isEmpty()) {
+            writes.add(new RangeDeletion(ColumnFamily.RAW, range));
+        }
+    }
+
+    /** Writes a CAS key regardless of its current version and returns its new version. */
+    public long putVersioned(Bytes key, Bytes value) {
+        checkEntry(key, value);
+        return cas.put(key, value);
+    }
+
+    /** Writes a CAS key if it has the expected version. */
+    public CasOutcome compareAndSwap(Bytes key, long expectedVersion, Bytes value) {
+        checkEntry(key, value);
+        return cas.compareAndSwap(key, expectedVersion, value);
+    }
+
+    /** Deletes a CAS key if it has the expected version. */
+    public CasOutcome compareAndDelete(Bytes key, long expectedVersion) {
+        checkKey(key);
+        return cas.compareAndDelete(key, expectedVersion);
     }
 
     /**
-     * Changes nothing, but swaps of these keys that follow at once are decided sooner: the
-     * processor waits for the memory of all their versions at the same time. Never asks the disk.
+     * Executes all steps if every key has its expected version, and none otherwise.
+     *
+     * @throws IllegalArgumentException if two steps have the same key
+     */
+    public CasBatchOutcome compareAndSwapAll(List<CasStep> steps) {
+        checkOpen();
+        for (CasStep step : steps) {
+            switch (step) {
+                case CasStep.Swap(Bytes key, long _, Bytes value) -> checkEntry(key, value);
+                case CasStep.Delete _, CasStep.Check _ -> checkKey(step.key());
+            }
+        }
+        return cas.compareAndSwapAll(steps);
+    }
+
+    /**
+     * Deletes all CAS keys in a range. Keys created afterwards, anywhere in the region, get
+     * versions above every version assigned so far.
+     */
+    public void deleteRangeVersioned(KeyRange range) {
+        checkRange(range);
+        if (!range.isEmpty()) {
+            cas.deleteRange(range);
+        }
+    }
+
+    /**
+     * Adds changes to the column families that are keyed by region. The engine replicates these
+     * entries without interpreting them.
+     *
+     * @throws IllegalArgumentException if a change targets any other column family
+     */
+    public void writeRegionState(WriteSet changes) {
+        checkOpen();
+        List<RangeDeletion> deletions = changes.rangeDeletions();
+        List<Mutation> mutations = changes.mutations();
+        deletions.forEach(deletion -> checkKeyedByRegion(deletion.family()));
+        mutations.forEach(mutation -> checkKeyedByRegion(mutation.family()));
+        deletions.forEach(writes::add);
+        mutations.forEach(writes::add);
+    }
+
+    /**
+     * Loads the cached versions of these CAS keys into the CPU cache, so that the cache misses of
+     * the writes that follow overlap. Never reads from disk.
      */
     public void prefetchVersions(List<Bytes> keys) {
         engine.records().prefetchVersions(keys);
     }
 
     /**
-     * Decides a command. Nothing is written before {@link #commit()}.
+     * Writes the changes and the region's {@link ApplyState} atomically. They are durable on return
+     * unless the batch came from {@link ReplicaStorage#newBatch}. An empty batch writes nothing.
      *
-     * <p>A command that is refused by an exception leaves the batch as it was.
-     *
-     * @param index the command's place in the region's log, unsigned; must exceed that of every
-     *     command applied in the region before, in this batch or a committed one, but for those it
-     *     {@link #share shares} it with. A command that was applied already is not skipped in
-     *     silence, since its outcome is not known any more: who replays a log starts behind {@link
-     *     StorageEngine#appliedIndex}
-     * @throws IllegalArgumentException if the index does not exceed the applied one, a key or value
-     *     is not within {@link SizeLimits}, or the next version would exceed the largest u64
-     * @throws DataCorruptionException if the key's record is damaged
-     */
-    public CommandResult apply(RegionId region, long index, Command command) {
-        return decide(region, reached(region, index), command);
-    }
-
-    /**
-     * Decides a command that may come again. If it has come before, what it came to then is the
-     * answer and nothing changes. The outcome is remembered with the effects.
-     *
-     * @param index as in {@link #apply(RegionId, long, Command)}
-     * @param nowMillis the time as the log tells it, milliseconds since 1970; may jump
-     * @return never {@link DedupResult.Fenced}
-     * @throws IllegalArgumentException as in {@link #apply(RegionId, long, Command)}; nothing is
-     *     remembered then
-     */
-    public DedupResult apply(
-            RegionId region, long index, ClientRequestId id, long nowMillis, Command command) {
-        ApplyState after = reached(region, index);
-        SessionDelta changes = changes(region);
-        SessionTable table = changes.table();
-        table.tick(nowMillis);
-        DedupResult known = table.find(id);
-        if (known == null) {
-            CommandResult outcome = decide(region, after, command);
-            table.remember(id, order(region, index), ResultCodec.encode(outcome), changes);
-            return new DedupResult.Applied(outcome);
-        }
-        progress.put(region, after);
-        table.touch(id, order(region, index), changes);
-        return known instanceof DedupResult.Fenced ? table.expired() : known;
-    }
-
-    /**
-     * Finds out what became of a numbered write, and if it has not happened makes sure that it
-     * never will.
-     *
-     * @return never {@link DedupResult.Applied}
-     */
-    public DedupResult settle(RegionId region, long index, ClientRequestId id, long nowMillis) {
-        progress.put(region, reached(region, index));
-        SessionDelta changes = changes(region);
-        SessionTable table = changes.table();
-        table.tick(nowMillis);
-        DedupResult known = table.find(id);
-        if (known == null) {
-            table.remember(id, order(region, index), ResultCodec.fenced(), changes);
-            return new DedupResult.Fenced();
-        }
-        table.touch(id, order(region, index), changes);
-        return known;
-    }
-
-    /** Forgets the numbered writes of sessions that have been idle since before a time. */
-    public void forgetIdle(RegionId region, long index, long beforeMillis) {
-        progress.put(region, reached(region, index));
-        SessionDelta changes = changes(region);
-        changes.table().expireIdle(beforeMillis, changes);
-    }
-
-    private SessionDelta changes(RegionId region) {
-        return requests.computeIfAbsent(
-                region, id -> new SessionDelta(id, engine.requests().of(id)));
-    }
-
-    /** Ascends through the log, also within an entry that several commands share. */
-    private long order(RegionId region, long index) {
-        SharedEntry entry = shared;
-        int part = entry != null && entry.isAt(region, index) ? entry.parts++ : 0;
-        return index * MAX_SHARING + part;
-    }
-
-    private ApplyState reached(RegionId region, long index) {
-        checkOpen();
-        ApplyState before = progress(region);
-        SharedEntry entry = shared;
-        if (entry != null && entry.isAt(region, index)) {
-            return before.withAppliedIndex(index);
-        }
-        if (Long.compareUnsigned(index, before.appliedIndex()) <= 0) {
-            throw new IllegalArgumentException(
-                    "command %s of region %s is already applied: it is at %s"
-                            .formatted(
-                                    Long.toUnsignedString(index),
-                                    region,
-                                    Long.toUnsignedString(before.appliedIndex())));
-        }
-        return before.withAppliedIndex(index);
-    }
-
-    private CommandResult decide(RegionId region, ApplyState after, Command command) {
-        return switch (command) {
-            case Command.RawPut(Bytes key, Bytes value) -> {
-                checkSizes(key, value);
-                write(key, value.unsafeArray());
-                yield written(region, after);
-            }
-            case Command.RawDelete(Bytes key) -> {
-                checkKey(key);
-                write(key, null);
-                yield written(region, after);
-            }
-            case Command.RawPutAll(var entries) -> {
-                entries.forEach(entry -> checkSizes(entry.key(), entry.value()));
-                entries.forEach(entry -> write(entry.key(), entry.value().unsafeArray()));
-                yield written(region, after);
-            }
-            case Command.CompareAndSwap(Bytes key, long expected, Bytes value) -> {
-                checkSizes(key, value);
-                yield versioned(region, cas.swap(after, key, expected, value));
-            }
-            case Command.CompareAndDelete(Bytes key, long expected) -> {
-                checkKey(key);
-                yield versioned(region, cas.delete(after, key, expected));
-            }
-            case Command.CasBatch(List<CasStep> steps) -> {
-                steps.forEach(StorageBatch::checkSizes);
-                yield versioned(region, cas.batch(after, steps));
-            }
-        };
-    }
-
-    /**
-     * Writes everything, the regions' applied indexes and version floors included, in one write.
-     * Durable when it returns, unless the batch came from {@link ReplicaStorage#newBatch()}. An
-     * empty batch writes nothing.
-     *
-     * @throws WriteFailedException if the disk failed; whether the batch took effect is unknown,
-     *     {@link StorageEngine#appliedIndex} tells once writes are possible again
+     * @throws WriteFailedException if the disk failed; the batch may or may not have taken effect
      */
     public void commit() {
         checkOpen();
-        done = true;
-        if (!progress.isEmpty()) {
+        finished = true;
+        ApplyState state = cas.applyState(appliedIndex);
+        cas.addTo(writes);
+        RegionMetadata.addChanges(writes, region, committedState, state);
+        if (!writes.isEmpty()) {
             FailPoint.APPLYING.reached();
-            engine.commit(logged, effects(), progress);
+            engine.commit(sync, writes, region, state);
             FailPoint.APPLIED.reached();
         }
-        committed = true;
-        requests.values().forEach(changes -> changes.table().noteIdle());
     }
 
-    /** Lets others write. Without a commit nothing has happened. Closing again does nothing. */
+    /** Discards the batch unless it was committed, and releases the writer lock. Idempotent. */
     @Override
     public void close() {
-        done = true;
-        if (!committed) { // the tables are ahead of what is stored
-            requests.keySet().forEach(engine.requests()::reload);
-        }
+        finished = true;
         engine.release(this);
     }
 
-    private void write(Bytes key, byte @Nullable [] stored) {
-        raw.add(new Mutation(ColumnFamily.RAW, key, stored));
-    }
-
-    private CommandResult written(RegionId region, ApplyState after) {
-        progress.put(region, after);
-        return new CommandResult.Written();
-    }
-
-    private CommandResult versioned(RegionId region, CasEvaluator.Decision decision) {
-        progress.put(region, decision.after());
-        return decision.outcome();
-    }
-
-    private ApplyState progress(RegionId region) {
-        ApplyState waiting = progress.get(region);
-        return waiting != null ? waiting : engine.applyState(region);
-    }
-
-    private WriteSet effects() {
-        WriteSet effects = new WriteSet();
-        effects.changes().addAll(raw);
-        cas.addTo(effects.changes());
-        requests.values().forEach(changes -> changes.addTo(effects));
-        progress.forEach((region, reached) ->
-                effects.changes().addAll(RegionMetadata.progress(region, reached)));
-        return effects;
-    }
-
     private void checkOpen() {
-        if (done) {
+        if (finished) {
             throw new IllegalStateException("the batch is committed or closed");
         }
     }
 
-    private static void checkSizes(CasStep step) {
-        switch (step) {
-            case CasStep.Swap(Bytes key, long _, Bytes value) -> checkSizes(key, value);
-            case CasStep.Delete(Bytes key, long _) -> checkKey(key);
-            case CasStep.Check(Bytes key, long _) -> checkKey(key);
+    private void checkEntry(Bytes key, Bytes value) {
+        checkKey(key);
+        reject(SizeLimits.valueProblem(value.size()));
+    }
+
+    private void checkKey(Bytes key) {
+        checkOpen();
+        reject(SizeLimits.keyProblem(key.size()));
+    }
+
+    private void checkRange(KeyRange range) {
+        checkOpen();
+        int size = Math.max(range.startInclusive().size(), range.endExclusive().size());
+        if (size > SizeLimits.MAX_BOUND_BYTES) {
+            throw new IllegalArgumentException(
+                    "range bound is "
+                            + size
+                            + " bytes; the maximum is "
+                            + SizeLimits.MAX_BOUND_BYTES);
         }
     }
 
-    private static void checkSizes(Bytes key, Bytes value) {
-        checkKey(key);
-        refuse(SizeLimits.valueProblem(value.size()));
+    static void checkKeyedByRegion(ColumnFamily family) {
+        if (family.scope() != ColumnFamily.Scope.REGION) {
+            throw new IllegalArgumentException(
+                    "column family " + family.familyName() + " is not keyed by region");
+        }
     }
 
-    private static void checkKey(Bytes key) {
-        refuse(SizeLimits.keyProblem(key.size()));
-    }
-
-    private static void refuse(@Nullable String problem) {
+    private static void reject(@Nullable String problem) {
         if (problem != null) {
             throw new IllegalArgumentException(problem);
         }

@@ -2,11 +2,10 @@ package io.flaredb.storage.engine;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
-import io.flaredb.kv.command.CommandResult;
-import io.flaredb.kv.session.SessionStore;
+import io.flaredb.bytes.SizeLimits;
 import io.flaredb.storage.BatchPage;
 import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.CountPage;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DataDirectoryInUseException;
 import io.flaredb.storage.DataDirectoryUnusableException;
@@ -20,6 +19,7 @@ import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.StorageStats;
 import io.flaredb.storage.WriteFailedException;
 import io.flaredb.storage.cas.CasEntry;
+import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
@@ -36,7 +36,6 @@ import io.flaredb.storage.rocks.NativeLibrary;
 import io.flaredb.storage.rocks.RocksDirectory;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -52,7 +51,7 @@ import org.rocksdb.WriteBatch;
  * <p>Every write is in RocksDB's log and synced when the method returns, except those made through
  * {@link #replicas()}, which has a log of its own. Reads see what is committed, each from one
  * snapshot, and may come from any thread. Writers take turns: each holds the writer lock for one
- * call, or from {@link #newBatch()} until the batch is closed.
+ * call, or from {@link #newBatch} until the batch is closed.
  *
  * <p>After a failed write reads go on, and writes are refused with {@link NotWritableException}
  * until the disk can be written again, which the next writer finds out; no restart is needed.
@@ -66,7 +65,6 @@ public final class StorageEngine implements AutoCloseable {
     private final RocksHandle live;
     private final @Nullable RaftLogStore log; // null for a placement driver
     private final KvReader records;
-    private final SessionStore requests;
     private final MetadataCache state = new MetadataCache();
     private final WriteFailureGuard gate;
     private final ReplicaStorage replicas;
@@ -82,7 +80,6 @@ public final class StorageEngine implements AutoCloseable {
         this.live = live;
         this.log = log;
         this.records = new KvReader(live);
-        this.requests = new SessionStore(live);
         this.gate = new WriteFailureGuard(folder, options, live);
         this.replicas =
                 new ReplicaStorage(this, live, log, gate, new DiskSpaceMonitor(folder, options));
@@ -195,9 +192,16 @@ public final class StorageEngine implements AutoCloseable {
         return state.descriptors();
     }
 
-    /** Index of the last command committed in the region, unsigned; 0: none. */
+    /**
+     * Returns the index of the region's last committed log entry, unsigned, or 0 if there is none.
+     */
     public long appliedIndex(RegionId id) {
-        return state.progress(id).appliedIndex();
+        return applyState(id).appliedIndex();
+    }
+
+    /** Returns the region's committed applied index and version counters. */
+    public ApplyState applyState(RegionId region) {
+        return state.applyState(region);
     }
 
     /**
@@ -228,19 +232,22 @@ public final class StorageEngine implements AutoCloseable {
     }
 
     /**
-     * Starts a batch, waiting for the one another thread has open.
+     * Starts a batch whose commit is durable on return. Blocks while another thread has such a
+     * batch open.
      *
+     * @param region the owner of the version counters; {@link RegionId#STORE} for data that is not
+     *     divided into regions
      * @throws NotWritableException if writes are suspended
-     * @throws IllegalStateException if this thread has a batch open
+     * @throws IllegalStateException if this thread already has a batch open
      */
-    public StorageBatch newBatch() {
+    public StorageBatch newBatch(RegionId region) {
         writer.lock();
         try {
             if (openBatch != null) {
                 throw new IllegalStateException("this thread has a batch open already");
             }
             gate.pass(this::loadState);
-            openBatch = new StorageBatch(this, true);
+            openBatch = new StorageBatch(this, region, true);
             return openBatch;
         } catch (RuntimeException | Error e) {
             writer.unlock();
@@ -249,23 +256,32 @@ public final class StorageEngine implements AutoCloseable {
     }
 
     /**
-     * Applies commands in one batch, at the indexes behind the region's applied index, and commits
-     * it.
+     * Writes a raw key, durably on return. The write is not replicated, so do not use this method
+     * on an engine that hosts regions.
      *
-     * @return the outcomes, in the order of the commands
-     * @throws IllegalArgumentException if a command is refused; then none had an effect
-     * @throws NotWritableException if writes are suspended; then none had an effect
-     * @throws WriteFailedException if the disk failed; then it is not known whether they had
+     * @throws IllegalArgumentException if the key or value exceeds {@link SizeLimits}
+     * @throws NotWritableException if writes are suspended; the write had no effect
+     * @throws WriteFailedException if the disk failed; the write may or may not have taken effect
      */
-    public List<CommandResult> apply(RegionId id, List<Command> commands) {
-        try (StorageBatch batch = newBatch()) {
-            List<CommandResult> outcomes = new ArrayList<>(commands.size());
-            long index = appliedIndex(id);
-            for (Command command : commands) {
-                outcomes.add(batch.apply(id, ++index, command));
-            }
+    public void put(Bytes key, Bytes value) {
+        try (StorageBatch batch = newBatch(RegionId.STORE)) {
+            batch.put(key, value);
             batch.commit();
-            return outcomes;
+        }
+    }
+
+    /**
+     * Atomically writes a CAS key if it has the expected version. Durability, replication and
+     * exceptions are as for {@link #put}.
+     *
+     * @param expectedVersion unsigned; 0 means that the key must be absent
+     * @return the new version, or a conflict with the current version and value
+     */
+    public CasOutcome compareAndSwap(Bytes key, long expectedVersion, Bytes value) {
+        try (StorageBatch batch = newBatch(RegionId.STORE)) {
+            CasOutcome outcome = batch.compareAndSwap(key, expectedVersion, value);
+            batch.commit();
+            return outcome;
         }
     }
 
@@ -294,27 +310,56 @@ public final class StorageEngine implements AutoCloseable {
     }
 
     /**
-     * The raw records of those keys that exist, in the order of {@code keys}, at one moment.
+     * Reads raw keys at a single point in time.
      *
-     * @param maxBytes most bytes of keys and values; one record is returned however large it is
+     * @param maxBytes the maximum size of the returned keys and values. The first entry found is
+     *     returned even if it is larger
      */
-    public BatchPage getAll(List<Bytes> keys, long maxBytes) {
+    public BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes) {
         return records.getAll(keys, maxBytes);
     }
 
-    /**
-     * A page of raw records in ascending order.
-     *
-     * @param limit most entries, at least 1
-     * @param maxBytes most bytes of keys and values; a page has at least one entry all the same
-     */
-    public ScanPage<RawEntry> scan(KeyRange range, int limit, long maxBytes) {
-        return records.scan(range, limit, maxBytes);
+    /** Reads CAS keys like {@link #getAll}. A version counts as 8 bytes. */
+    public BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
+        return records.getAllVersioned(keys, maxBytes);
     }
 
-    /** A page of compare-and-swap records, as {@link #scan}; a version counts as 8 bytes. */
+    /**
+     * Reads one page of raw entries at a single point in time. A keys-only page also ends after it
+     * has skipped 64 MiB of values, which bounds the work of one call.
+     */
+    public ScanPage<RawEntry> scan(RangeScan scan) {
+        return records.scan(scan);
+    }
+
+    /** Reads one page of raw entries in ascending order, with values; see {@link RangeScan}. */
+    public ScanPage<RawEntry> scan(KeyRange range, int limit, long maxBytes) {
+        return scan(new RangeScan(range, limit, maxBytes));
+    }
+
+    /** Reads one page of CAS entries like {@link #scan(RangeScan)}. */
+    public ScanPage<CasEntry> scanVersioned(RangeScan scan) {
+        return records.scanVersioned(scan);
+    }
+
+    /** Reads one page of CAS entries in ascending order, with values; see {@link RangeScan}. */
     public ScanPage<CasEntry> scanVersioned(KeyRange range, int limit, long maxBytes) {
-        return records.scanVersioned(range, limit, maxBytes);
+        return scanVersioned(new RangeScan(range, limit, maxBytes));
+    }
+
+    /**
+     * Counts raw keys from the start of a range, at a single point in time. Counting stops after
+     * {@code limit} keys or 64 MiB of values, which bounds the work of one call.
+     *
+     * @param limit at least 1
+     */
+    public CountPage count(KeyRange range, int limit) {
+        return records.count(ColumnFamily.RAW, range, limit);
+    }
+
+    /** Counts CAS keys like {@link #count}. */
+    public CountPage countVersioned(KeyRange range, int limit) {
+        return records.count(ColumnFamily.CAS, range, limit);
     }
 
     /**
@@ -360,24 +405,20 @@ public final class StorageEngine implements AutoCloseable {
         return records;
     }
 
-    public SessionStore requests() {
-        return requests;
-    }
-
-    public ApplyState applyState(RegionId region) {
-        return state.progress(region);
-    }
-
-    /** Writes a batch and takes over the progress it makes. */
-    void commit(boolean logged, WriteSet effects, Map<RegionId, ApplyState> made) {
+    /**
+     * Writes {@code writes} atomically and publishes the region's new apply state.
+     *
+     * @param sync whether to sync the WAL; otherwise the write goes to memory only
+     */
+    void commit(boolean sync, WriteSet writes, RegionId region, ApplyState applyState) {
         change(database -> {
-            if (logged) {
-                database.write(effects);
+            if (sync) {
+                database.write(writes);
             } else {
-                database.writeUnlogged(effects);
+                database.writeUnlogged(writes);
             }
         });
-        state.progress(made);
+        state.applyState(region, applyState);
     }
 
     void release(StorageBatch batch) {
@@ -438,7 +479,6 @@ public final class StorageEngine implements AutoCloseable {
     }
 
     private void loadState() {
-        requests.reload();
         live.<@Nullable Void>use(database -> {
             state.load(database);
             return null;

@@ -1,22 +1,20 @@
 package io.flaredb.storage.meta;
 
 /**
- * How far a region's commands are applied, and which versions it has used up.
+ * The applied index and the version counters of a region. All three are unsigned, start at 0, and
+ * are written atomically with the data that they describe.
  *
- * @param appliedIndex index of the last applied command, unsigned; 0: none
- * @param versionFloor no version up to this one is given to a newly created key, unsigned; at least
- *     the version of every deleted record
+ * @param appliedIndex the index of the last applied log entry
+ * @param versionFloor the deleted-version high-water mark: at least the version of every CAS entry
+ *     ever deleted in the region. A newly created key gets the next higher version
+ * @param highestVersion the highest version ever assigned in the region. A range deletion raises
+ *     the floor to this value, so it does not need to read the entries that it deletes
  */
-public record ApplyState(long appliedIndex, long versionFloor) {
-    public static final ApplyState NONE = new ApplyState(0, 0);
+public record ApplyState(long appliedIndex, long versionFloor, long highestVersion) {
+    /** The state of a region that has applied nothing. */
+    public static final ApplyState NONE = new ApplyState(0, 0, 0);
 
     public ApplyState withAppliedIndex(long index) {
-        return new ApplyState(index, versionFloor);
-    }
-
-    public ApplyState withFloorAtLeast(long version) {
-        return Long.compareUnsigned(version, versionFloor) > 0
-                ? new ApplyState(appliedIndex, version)
-                : this;
+        return new ApplyState(index, versionFloor, highestVersion);
     }
 }

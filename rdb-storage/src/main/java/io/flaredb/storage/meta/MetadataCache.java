@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class MetadataCache {
     private final Map<RegionId, byte[]> descriptors = new ConcurrentHashMap<>();
-    private final Map<RegionId, ApplyState> progress = new ConcurrentHashMap<>();
+    private final Map<RegionId, ApplyState> applyStates = new ConcurrentHashMap<>();
     private volatile @Nullable StoreIdentity identity;
 
     /** Takes over what is stored: at the start, and when the fate of a write is not known. */
@@ -24,8 +24,8 @@ public final class MetadataCache {
         RegionMetadata stored = RegionMetadata.read(database);
         descriptors.keySet().retainAll(stored.descriptors().keySet());
         descriptors.putAll(stored.descriptors());
-        progress.keySet().retainAll(stored.progress().keySet());
-        progress.putAll(stored.progress());
+        applyStates.keySet().retainAll(stored.applyStates().keySet());
+        applyStates.putAll(stored.applyStates());
         byte[] identityBytes = database.get(ColumnFamily.RAFT_STATE, StateKey.IDENTITY.encode());
         identity = identityBytes == null ? null : StateValue.toIdentity(identityBytes);
     }
@@ -38,12 +38,12 @@ public final class MetadataCache {
         identity = written;
     }
 
-    public ApplyState progress(RegionId region) {
-        return progress.getOrDefault(region, ApplyState.NONE);
+    public ApplyState applyState(RegionId region) {
+        return applyStates.getOrDefault(region, ApplyState.NONE);
     }
 
-    public void progress(Map<RegionId, ApplyState> written) {
-        progress.putAll(written);
+    public void applyState(RegionId region, ApplyState written) {
+        applyStates.put(region, written);
     }
 
     /** A copy. */
@@ -59,6 +59,6 @@ public final class MetadataCache {
 
     public void remove(RegionId region) {
         descriptors.remove(region);
-        progress.remove(region);
+        applyStates.remove(region);
     }
 }

@@ -1,82 +1,86 @@
 package io.flaredb.storage.meta;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.meta.StateKey.Kind;
 import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.storage.mutation.WriteSet;
+import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 import org.rocksdb.ColumnFamilyHandle;
 import org.rocksdb.ReadOptions;
 import org.rocksdb.RocksDBException;
-import org.rocksdb.RocksIterator;
 import org.rocksdb.WriteBatch;
 
 /**
- * What a store remembers about its regions, as stored.
+ * The stored metadata of all regions in a store.
  *
- * @param descriptors opaque to the engine
- * @param progress of the regions that applied anything
+ * @param descriptors opaque to the storage engine
+ * @param applyStates absent for a region that has applied nothing
  */
 public record RegionMetadata(
-        Map<RegionId, byte[]> descriptors, Map<RegionId, ApplyState> progress) {
-    static RegionMetadata read(RocksStore database) {
+        Map<RegionId, byte[]> descriptors, Map<RegionId, ApplyState> applyStates) {
+
+    static RegionMetadata read(RocksStore store) {
         Map<RegionId, byte[]> descriptors = new HashMap<>();
-        Map<RegionId, ApplyState> progress = new HashMap<>();
-        try (ReadOptions options = new ReadOptions();
-                RocksIterator iterator = database.iterator(ColumnFamily.RAFT_STATE, options)) {
-            for (iterator.seekToFirst(); iterator.isValid(); iterator.next()) {
-                StateKey key = StateKey.decode(iterator.key());
-                byte[] value = iterator.value();
-                ApplyState known = progress.getOrDefault(key.region(), ApplyState.NONE);
-                switch (key.kind()) {
-                    case FORMAT, IDENTITY, RAFT_LOG_ENGINE, SNAPSHOT, INSTALLING -> {}
-                    case DESCRIPTOR -> descriptors.put(key.region(), value);
-                    case APPLIED_INDEX ->
-                            progress.put(
-                                    key.region(),
-                                    known.withAppliedIndex(StateValue.toU64(key, value)));
-                    case VERSION_FLOOR ->
-                            progress.put(
-                                    key.region(),
-                                    known.withFloorAtLeast(StateValue.toU64(key, value)));
+        Map<RegionId, ApplyState> applyStates = new HashMap<>();
+        try (RangeCursor cursor = store.cursor(ColumnFamily.RAFT_STATE, KeyRange.ALL, false);
+                ReadOptions options = new ReadOptions()) {
+            while (cursor.next()) {
+                StateKey key = StateKey.decode(cursor.key());
+                if (key.kind() == StateKey.Kind.DESCRIPTOR) {
+                    descriptors.put(key.region(), cursor.value());
                 }
+                applyStates.computeIfAbsent(key.region(), id -> readApplyState(store, options, id));
             }
-            database.checkEnd(iterator);
         }
-        return new RegionMetadata(descriptors, progress);
+        applyStates.values().removeIf(ApplyState.NONE::equals);
+        return new RegionMetadata(descriptors, applyStates);
     }
 
-    /** A floor of 0 is not written: whatever there is stays, see {@link #noProgress}. */
-    public static List<Mutation> progress(RegionId region, ApplyState progress) {
-        Mutation index = change(region, Kind.APPLIED_INDEX, progress.appliedIndex());
-        return progress.versionFloor() == 0
-                ? List.of(index)
-                : List.of(index, change(region, Kind.VERSION_FLOOR, progress.versionFloor()));
+    /** Reads a region's apply state from RocksDB, bypassing the write buffer. */
+    public static ApplyState readApplyState(
+            RocksStore store, ReadOptions options, RegionId region) {
+        return new ApplyState(
+                readU64(store, options, new StateKey(region, StateKey.Kind.APPLIED_INDEX)),
+                readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_FLOOR)),
+                readU64(store, options, new StateKey(region, StateKey.Kind.HIGHEST_VERSION)));
     }
 
-    /** Back to {@link ApplyState#NONE}. */
-    public static List<Mutation> noProgress(RegionId region) {
-        byte[] floor = new StateKey(region, Kind.VERSION_FLOOR).encode();
-        return List.of(
-                change(region, Kind.APPLIED_INDEX, 0),
-                new Mutation(ColumnFamily.RAFT_STATE, Bytes.wrap(floor), null));
+    private static long readU64(RocksStore store, ReadOptions options, StateKey key) {
+        byte[] stored = store.get(ColumnFamily.RAFT_STATE, options, key.encode());
+        return stored == null ? 0 : StateValue.toU64(key, stored);
     }
 
-    private static Mutation change(RegionId region, Kind kind, long value) {
+    /** Adds the mutations that change a region's stored apply state from one value to another. */
+    public static void addChanges(
+            WriteSet writes, RegionId region, ApplyState from, ApplyState to) {
+        if (to.appliedIndex() != from.appliedIndex()) {
+            writes.add(putU64(region, StateKey.Kind.APPLIED_INDEX, to.appliedIndex()));
+        }
+        if (to.versionFloor() != from.versionFloor()) {
+            writes.add(putU64(region, StateKey.Kind.VERSION_FLOOR, to.versionFloor()));
+        }
+        if (to.highestVersion() != from.highestVersion()) {
+            writes.add(putU64(region, StateKey.Kind.HIGHEST_VERSION, to.highestVersion()));
+        }
+    }
+
+    private static Mutation putU64(RegionId region, StateKey.Kind kind, long value) {
         return new Mutation(
                 ColumnFamily.RAFT_STATE,
                 Bytes.wrap(new StateKey(region, kind).encode()),
                 StateValue.ofU64(value));
     }
 
-    public static void delete(RocksStore database, WriteBatch batch, RegionId region)
+    /** Adds the deletion of all metadata of a region to {@code batch}. */
+    public static void delete(RocksStore store, WriteBatch batch, RegionId region)
             throws RocksDBException {
-        ColumnFamilyHandle family = database.handle(ColumnFamily.RAFT_STATE);
-        for (Kind kind : Kind.values()) {
+        ColumnFamilyHandle family = store.handle(ColumnFamily.RAFT_STATE);
+        for (StateKey.Kind kind : StateKey.Kind.values()) {
             batch.delete(family, new StateKey(region, kind).encode());
         }
     }

@@ -26,6 +26,7 @@ import java.nio.ByteBuffer;
  * 9 snapshot           opaque: what was reached when the log was last cut
  * 10 installing        empty: the region's records are neither the old ones nor the new; [u8 1]: they
  *                      are being removed for good; absent: neither
+ * 11 highest version   [u64 BE]; absent: 0
  * </pre>
  *
  * <p>Applied index and version floor of a replicated region are written without RocksDB's log, like
@@ -49,7 +50,8 @@ public record StateKey(RegionId region, Kind kind) {
         VERSION_FLOOR(5),
         RAFT_LOG_ENGINE(7),
         SNAPSHOT(9),
-        INSTALLING(10);
+        INSTALLING(10),
+        HIGHEST_VERSION(11);
 
         private final int code;
 

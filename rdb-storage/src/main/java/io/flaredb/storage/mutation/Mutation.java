@@ -2,22 +2,11 @@ package io.flaredb.storage.mutation;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.rocks.RocksStore;
 import org.jspecify.annotations.Nullable;
-import org.rocksdb.RocksDBException;
-import org.rocksdb.WriteBatch;
 
 /**
- * What a batch makes of a record, of whichever column family.
+ * A put or delete of one key in a column family.
  *
- * @param stored the record as RocksDB keeps it, not to be changed; null: it is deleted
+ * @param stored the value as RocksDB stores it, or null to delete the key; must not be modified
  */
-public record Mutation(ColumnFamily family, Bytes key, byte @Nullable [] stored) {
-    public void fill(RocksStore database, WriteBatch batch) throws RocksDBException {
-        if (stored == null) {
-            batch.delete(database.handle(family), key.unsafeArray());
-        } else {
-            batch.put(database.handle(family), key.unsafeArray(), stored);
-        }
-    }
-}
+public record Mutation(ColumnFamily family, Bytes key, byte @Nullable [] stored) {}

@@ -45,6 +45,12 @@ public final class RocksOptionsFactory implements AutoCloseable {
      */
     private static final int FEW_PROCESSORS = 4;
 
+    /**
+     * A memtable with this many range tombstones is flushed. The first read after each new
+     * tombstone processes all of them again, so an unbounded number would take quadratic time.
+     */
+    private static final int MAX_MEMTABLE_RANGE_TOMBSTONES = 256;
+
     private static final long KIB = 1024;
     private static final long MIB = 1024 * KIB;
     private static final long GIB = 1024 * MIB;
@@ -130,6 +136,8 @@ public final class RocksOptionsFactory implements AutoCloseable {
         withoutSetter.setProperty("memtable_insert_with_hint_prefix_extractor", "capped:0");
         withoutSetter.setProperty(
                 "memtable_op_scan_flush_trigger", String.valueOf(MOST_PASSED_IN_MEMORY));
+        withoutSetter.setProperty(
+                "memtable_max_range_deletions", String.valueOf(MAX_MEMTABLE_RANGE_TOMBSTONES));
         withoutSetter.setProperty("table_properties_collectors", COMPACT_DELETED);
         return ColumnFamilyOptions.getColumnFamilyOptionsFromProps(withoutSetter)
                 .setWriteBufferSize(options.writeBufferBytes())

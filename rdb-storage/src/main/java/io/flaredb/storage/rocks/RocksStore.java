@@ -1,6 +1,7 @@
 package io.flaredb.storage.rocks;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.StorageException;
@@ -12,8 +13,8 @@ import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.datadir.GroupSync;
 import io.flaredb.storage.engine.RocksHandle;
+import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.mutation.Mutation;
-import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -257,6 +258,11 @@ public final class RocksStore implements AutoCloseable {
         return rocks.newIterator(handle(family), how);
     }
 
+    /** Opens a cursor that sees every write committed so far. The caller must close it. */
+    public RangeCursor cursor(ColumnFamily family, KeyRange range, boolean reverse) {
+        return new RangeCursor(this, family, range, readLatest, reverse);
+    }
+
     private void settleForReading() {
         try {
             pending.drain();
@@ -312,9 +318,9 @@ public final class RocksStore implements AutoCloseable {
         patience.insist(() -> rocks.write(syncedOrStalled, batch));
     }
 
-    /** The same for a batch of records. */
-    public void write(WriteSet effects) throws RocksDBException {
-        writeAtOnce(effects, this::write);
+    /** Writes a write set atomically and durably, like {@link #write(WriteBatch)}. */
+    public void write(WriteSet writes) throws RocksDBException {
+        writeThrough(plan(writes), this::write);
     }
 
     /**
@@ -328,37 +334,52 @@ public final class RocksStore implements AutoCloseable {
     }
 
     /**
-     * Writes all of {@code effects} or nothing, in memory: lost in a crash unless it was flushed
-     * before. While flushing or compacting doesn't keep up, it waits, without limit unless they
-     * fail.
+     * Writes a write set atomically, without the WAL. A crash loses it unless it has been flushed.
+     * Waits during a write stall, without a time limit unless a flush or compaction fails.
      */
-    public void writeUnlogged(WriteSet effects) throws RocksDBException {
-        if (effects.cleared().isEmpty()) {
-            pending.add(effects.changes());
-            return;
+    public void writeUnlogged(WriteSet writes) throws RocksDBException {
+        WritePlan plan = plan(writes);
+        if (plan.tombstones().isEmpty()) {
+            pending.add(plan.mutations());
+        } else {
+            writeThrough(plan, this::writeToMemory);
         }
-        pending.drain(); // what is deleted may be there
-        writeAtOnce(effects, this::writeToMemory);
+    }
+
+    private WritePlan plan(WriteSet writes) throws RocksDBException {
+        if (!writes.hasRangeDeletions()) {
+            return new WritePlan(List.of(), writes.mutations());
+        }
+        // A buffered put would escape the deletion and reach RocksDB after it.
+        pending.drain();
+        Snapshot snapshot = rocks.getSnapshot();
+        try {
+            return WritePlan.of(writes, this, snapshot);
+        } finally {
+            release(snapshot);
+        }
     }
 
     private interface Writing {
         void of(WriteBatch batch) throws RocksDBException;
     }
 
-    private void writeAtOnce(WriteSet effects, Writing writing) throws RocksDBException {
-        boolean done = false;
-        cache.shut(effects.changes());
+    /** Writes directly to RocksDB, bypassing the write buffer, and keeps the row cache coherent. */
+    private void writeThrough(WritePlan plan, Writing writing) throws RocksDBException {
         try (WriteBatch batch = new WriteBatch()) {
-            for (Mutation change : effects.changes()) {
-                change.fill(this, batch);
+            plan.addTo(batch, this);
+            if (plan.invalidatesRowCache()) {
+                cache.emptyAround(() -> writing.of(batch));
+                return;
             }
-            for (RangeDeletion deletion : effects.cleared()) {
-                deletion.fill(this, batch);
+            boolean done = false;
+            cache.shut(plan.mutations());
+            try {
+                writing.of(batch);
+                done = true;
+            } finally {
+                cache.open(plan.mutations(), done);
             }
-            writing.of(batch);
-            done = true;
-        } finally {
-            cache.open(effects.changes(), done);
         }
     }
 
@@ -392,13 +413,14 @@ public final class RocksStore implements AutoCloseable {
      * on level 0, where 36 of them stop all writes until they are compacted. Takes as long as
      * reading what was deleted; that it fails only costs the time later.
      */
-    public void compact(RangeDeletion done) {
+    public void compact(ColumnFamily family, KeyRange range) {
         try (CompactRangeOptions besideOthers =
                 new CompactRangeOptions().setExclusiveManualCompaction(false)) {
+            pending.drain(); // it may hold the deletions
             rocks.compactRange(
-                    handle(done.family()),
-                    done.startInclusive(),
-                    done.endExclusive(),
+                    handle(family),
+                    range.startInclusive().unsafeArray(),
+                    KeyRangeSet.endOf(range).unsafeArray(),
                     besideOthers);
         } catch (RocksDBException e) {
             LOG.info("what was deleted of a region is not compacted: {}", e.getMessage());

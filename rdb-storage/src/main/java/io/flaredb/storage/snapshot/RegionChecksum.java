@@ -1,122 +1,105 @@
 package io.flaredb.storage.snapshot;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.session.SessionState;
-import io.flaredb.kv.session.SessionStore;
-import io.flaredb.kv.session.SessionTable;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RegionId;
-import io.flaredb.storage.meta.StateKey;
-import io.flaredb.storage.meta.StateKey.Kind;
+import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.StateValue;
+import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.ByteBuffer;
+import java.util.EnumMap;
+import java.util.Map;
 import java.util.concurrent.CancellationException;
 import java.util.function.BooleanSupplier;
 import java.util.zip.CRC32;
 import java.util.zip.CRC32C;
 import org.rocksdb.ReadOptions;
-import org.rocksdb.RocksIterator;
-import org.rocksdb.Slice;
 import org.rocksdb.Snapshot;
 
 /**
- * What the records of a region come to at one moment, to be compared with another replica's.
+ * A checksum of a replica at one point in time, for comparison with the region's other replicas.
  *
- * @param checksum over all keys, values and versions of both key spaces in key order, the version
- *     floor, and what is remembered of numbered writes: two 32-bit CRCs side by side; finds
- *     accidents, not attacks
+ * @param checksum covers every replicated column family and the region's version counters. It
+ *     consists of a CRC-32 and a CRC-32C, so it detects accidental divergence but not tampering
+ * @param rawRecords the number of raw keys
+ * @param casRecords the number of CAS keys
  */
 public record RegionChecksum(long checksum, long rawRecords, long casRecords) {
-    private static final int RECORDS_BETWEEN_CHECKS = 256; // of up to 4 MiB each
+    private static final int ENTRIES_BETWEEN_CHECKS = 256; // an entry is up to 4 MiB
 
     /**
-     * @param cancelled asked now and then
-     * @param fixed told once the moment is fixed
-     * @throws CancellationException if it said yes
+     * Computes the checksum on the calling thread.
+     *
+     * @param cancelled polled periodically
+     * @param onSnapshot called as soon as later writes can no longer affect the result
+     * @throws CancellationException if {@code cancelled} returned true
      */
     public static RegionChecksum of(
-            RocksStore database,
+            RocksStore store,
             RegionId region,
             KeyRange range,
+            Canonicalizer canonicalizer,
             BooleanSupplier cancelled,
-            Runnable fixed) {
-        Snapshot moment = database.snapshot();
-        fixed.run();
-        try (ReadOptions options = new ReadOptions().setSnapshot(moment).setFillCache(false)) {
-            Sum sum = new Sum(cancelled);
-            long raw = sum.records(database, ColumnFamily.RAW, options, range);
-            long cas = sum.records(database, ColumnFamily.CAS, options, range);
-            StateKey floor = new StateKey(region, Kind.VERSION_FLOOR);
-            byte[] stored = database.get(ColumnFamily.RAFT_STATE, options, floor.encode());
-            sum.bytes(StateValue.ofU64(stored == null ? 0 : StateValue.toU64(floor, stored)));
-            sum.requests(SessionStore.read(database, options, region));
-            return new RegionChecksum(sum.value(), raw, cas);
+            Runnable onSnapshot) {
+        Snapshot snapshot = store.snapshot();
+        onSnapshot.run();
+        try (ReadOptions options = new ReadOptions().setSnapshot(snapshot).setFillCache(false)) {
+            Hasher hasher = new Hasher();
+            Map<ColumnFamily, Long> counts = new EnumMap<>(ColumnFamily.class);
+            for (ColumnFamily family : ColumnFamily.replicated()) {
+                hasher.add(family.nameBytes());
+                try (RangeCursor cursor =
+                        new RangeCursor(
+                                store, family, family.rangeOf(region, range), options, false)) {
+                    if (family.isKeyedByUserKey()) {
+                        counts.put(family, addEntries(hasher, cursor, cancelled));
+                    } else {
+                        canonicalizer.canonicalize(family, cursor.entries(), hasher::add);
+                    }
+                }
+            }
+            ApplyState state = RegionMetadata.readApplyState(store, options, region);
+            hasher.add(StateValue.ofU64(state.versionFloor()));
+            hasher.add(StateValue.ofU64(state.highestVersion()));
+            return new RegionChecksum(
+                    hasher.value(),
+                    counts.getOrDefault(ColumnFamily.RAW, 0L),
+                    counts.getOrDefault(ColumnFamily.CAS, 0L));
         } finally {
-            database.release(moment);
+            store.release(snapshot);
         }
     }
 
-    private static final class Sum {
-        private final BooleanSupplier cancelled;
-        private final CRC32 one = new CRC32();
-        private final CRC32C other = new CRC32C();
-
-        Sum(BooleanSupplier cancelled) {
-            this.cancelled = cancelled;
-        }
-
-        long records(
-                RocksStore database, ColumnFamily family, ReadOptions options, KeyRange range) {
-            long count = 0;
-            byte[] end = range.endExclusive().unsafeArray();
-            try (Slice bound = new Slice(end);
-                    ReadOptions bounded = new ReadOptions(options)) {
-                if (end.length > 0) {
-                    bounded.setIterateUpperBound(bound);
-                }
-                try (RocksIterator records = database.iterator(family, bounded)) {
-                    records.seek(range.startInclusive().unsafeArray());
-                    for (; records.isValid(); records.next(), count++) {
-                        if (count % RECORDS_BETWEEN_CHECKS == 0 && cancelled.getAsBoolean()) {
-                            throw new CancellationException("checksum of a region");
-                        }
-                        bytes(records.key());
-                        bytes(records.value());
-                    }
-                    database.checkEnd(records);
-                }
+    private static long addEntries(Hasher hasher, RangeCursor cursor, BooleanSupplier cancelled) {
+        long count = 0;
+        for (; cursor.next(); count++) {
+            if (count % ENTRIES_BETWEEN_CHECKS == 0 && cancelled.getAsBoolean()) {
+                throw new CancellationException("checksum of a region");
             }
-            bytes(StateValue.ofU64(count));
-            return count;
+            hasher.add(cursor.key());
+            hasher.add(cursor.value());
         }
+        hasher.add(StateValue.ofU64(count));
+        return count;
+    }
 
-        void requests(SessionTable table) {
-            bytes(StateValue.ofU64(table.clockMillis()));
-            bytes(StateValue.ofU64(table.retainedFromMillis()));
-            for (SessionState session : table.sessions()) {
-                bytes(StateValue.ofU64(session.id().clientId()));
-                bytes(StateValue.ofU64(session.id().startMillis()));
-                bytes(StateValue.ofU64(session.lowest()));
-                bytes(StateValue.ofU64(session.lastActiveMillis()));
-                session.forEach((outcome, sequence) -> {
-                    bytes(StateValue.ofU64(sequence));
-                    bytes(outcome);
-                });
-            }
-        }
+    private static final class Hasher {
+        private final CRC32 high = new CRC32();
+        private final CRC32C low = new CRC32C();
 
-        /** Its length first: where one ends and the next begins must show. */
-        void bytes(byte[] bytes) {
-            byte[] length = ByteBuffer.allocate(Integer.BYTES).putInt(bytes.length).array();
-            one.update(length);
-            one.update(bytes);
-            other.update(length);
-            other.update(bytes);
+        /** Includes the length, so that moving a boundary between fields changes the checksum. */
+        void add(byte[] field) {
+            byte[] length = ByteBuffer.allocate(Integer.BYTES).putInt(field.length).array();
+            high.update(length);
+            high.update(field);
+            low.update(length);
+            low.update(field);
         }
 
         long value() {
-            return one.getValue() << Integer.SIZE | other.getValue();
+            return high.getValue() << Integer.SIZE | low.getValue();
         }
     }
 }

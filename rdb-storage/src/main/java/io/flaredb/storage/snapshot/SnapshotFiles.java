@@ -1,32 +1,34 @@
 package io.flaredb.storage.snapshot;
 
 import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.meta.ApplyState;
 import java.nio.file.Path;
+import java.util.Collections;
+import java.util.EnumMap;
 import java.util.List;
+import java.util.Map;
 
 /**
- * All records of a region at one moment, as table files to be taken over by another store.
+ * A snapshot of a region's replicated data, as SST files that another store can ingest.
  *
- * @param appliedIndex the last log entry they reflect, unsigned
- * @param versionFloor of the region, unsigned
- * @param raw raw records, in ascending order over all files
- * @param cas compare-and-swap records, likewise
- * @param requests how the region's numbered writes ended, likewise
+ * @param applyState the region's apply state at the time of the snapshot
+ * @param files the files of each replicated column family, in ascending key order. A column family
+ *     without entries may be absent
  */
-public record SnapshotFiles(
-        long appliedIndex, long versionFloor, List<Path> raw, List<Path> cas, List<Path> requests) {
+public record SnapshotFiles(ApplyState applyState, Map<ColumnFamily, List<Path>> files) {
     public SnapshotFiles {
-        raw = List.copyOf(raw);
-        cas = List.copyOf(cas);
-        requests = List.copyOf(requests);
+        if (!ColumnFamily.replicated().containsAll(files.keySet())) {
+            throw new IllegalArgumentException(
+                    "a snapshot may contain only replicated column families, but has "
+                            + files.keySet());
+        }
+        Map<ColumnFamily, List<Path>> copy = new EnumMap<>(ColumnFamily.class);
+        files.forEach((family, paths) -> copy.put(family, List.copyOf(paths)));
+        files = Collections.unmodifiableMap(copy);
     }
 
+    /** Returns the files of one column family; the list may be empty. */
     public List<Path> of(ColumnFamily family) {
-        return switch (family) {
-            case RAW -> raw;
-            case CAS -> cas;
-            case REQUESTS -> requests;
-            case RAFT_STATE -> List.of(); // each store has its own
-        };
+        return files.getOrDefault(family, List.of());
     }
 }

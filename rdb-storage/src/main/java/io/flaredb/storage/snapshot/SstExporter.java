@@ -1,127 +1,113 @@
 package io.flaredb.storage.snapshot;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.session.SessionKeys;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
+import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.StateKey;
-import io.flaredb.storage.meta.StateKey.Kind;
-import io.flaredb.storage.meta.StateValue;
+import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CancellationException;
 import java.util.function.BooleanSupplier;
-import org.jspecify.annotations.Nullable;
 import org.rocksdb.EnvOptions;
 import org.rocksdb.Options;
 import org.rocksdb.ReadOptions;
 import org.rocksdb.RocksDBException;
-import org.rocksdb.RocksIterator;
-import org.rocksdb.Slice;
 import org.rocksdb.Snapshot;
 import org.rocksdb.SstFileWriter;
 
 /**
- * Copies the records of a region into table files, all as of one moment.
+ * Exports a region's replicated column families to SST files, all from one RocksDB snapshot.
  *
- * @param cancelled asked now and then
- * @param space looked at as often
+ * @param directory an empty directory that receives the files
+ * @param cancelled polled periodically
+ * @param space checked whenever {@code cancelled} is polled
  */
 public record SstExporter(
         RegionId region,
         KeyRange range,
-        Path folder,
+        Path directory,
         BooleanSupplier cancelled,
         DiskSpaceMonitor space) {
     private static final long MAX_FILE_BYTES = 64L << 20;
-    private static final int RECORDS_BETWEEN_CHECKS = 1_024;
+    private static final int ENTRIES_BETWEEN_CHECKS = 1_024;
     private static final long BYTES_BETWEEN_CHECKS = 1L << 20;
 
-    public SnapshotFiles from(RocksStore database) throws RocksDBException {
-        Snapshot moment = database.snapshot();
+    /** Writes the files. */
+    public SnapshotFiles from(RocksStore store) throws RocksDBException {
+        Snapshot snapshot = store.snapshot();
         FailPoint.EXPORTING.reached();
-        try (ReadOptions options = new ReadOptions().setSnapshot(moment).setFillCache(false)) {
-            checkComplete(database, options);
-            return new SnapshotFiles(
-                    u64(database, options, Kind.APPLIED_INDEX),
-                    u64(database, options, Kind.VERSION_FLOOR),
-                    copy(database, options, ColumnFamily.RAW, range),
-                    copy(database, options, ColumnFamily.CAS, range),
-                    copy(database, options, ColumnFamily.REQUESTS, SessionKeys.range(region)));
+        try (ReadOptions options = new ReadOptions().setSnapshot(snapshot).setFillCache(false)) {
+            checkComplete(store, options);
+            Map<ColumnFamily, List<Path>> files = new EnumMap<>(ColumnFamily.class);
+            for (ColumnFamily family : ColumnFamily.replicated()) {
+                files.put(family, export(store, options, family));
+            }
+            return new SnapshotFiles(RegionMetadata.readApplyState(store, options, region), files);
         } finally {
-            database.release(moment);
+            store.release(snapshot);
         }
     }
 
-    /** The mark is set before the first of the old records goes, and taken away last. */
-    private void checkComplete(RocksStore database, ReadOptions options) {
-        if (state(database, options, Kind.INSTALLING) != null) {
+    /** The install state is written before the old data is deleted, and is cleared last. */
+    private void checkComplete(RocksStore store, ReadOptions options) {
+        byte[] key = new StateKey(region, StateKey.Kind.INSTALLING).encode();
+        if (store.get(ColumnFamily.RAFT_STATE, options, key) != null) {
             throw new IllegalStateException(
                     "the records of region " + region + " are being replaced or removed");
         }
     }
 
-    private long u64(RocksStore database, ReadOptions options, Kind kind) {
-        byte[] stored = state(database, options, kind);
-        return stored == null ? 0 : StateValue.toU64(new StateKey(region, kind), stored);
-    }
-
-    private byte @Nullable [] state(RocksStore database, ReadOptions options, Kind kind) {
-        return database.get(ColumnFamily.RAFT_STATE, options, new StateKey(region, kind).encode());
-    }
-
-    private List<Path> copy(
-            RocksStore database, ReadOptions options, ColumnFamily family, KeyRange range)
+    private List<Path> export(RocksStore store, ReadOptions options, ColumnFamily family)
             throws RocksDBException {
         List<Path> files = new ArrayList<>();
-        byte[] end = range.endExclusive().unsafeArray();
-        try (Slice bound = new Slice(end)) {
-            if (end.length > 0) {
-                options.setIterateUpperBound(bound);
-            }
-            try (RocksIterator records = database.iterator(family, options)) {
-                records.seek(range.startInclusive().unsafeArray());
-                while (records.isValid()) {
-                    Path file = folder.resolve(family.familyName() + "-" + files.size() + ".table");
-                    write(database, records, file);
-                    files.add(file);
-                }
-                database.checkEnd(records);
+        try (RangeCursor cursor =
+                new RangeCursor(store, family, family.rangeOf(region, range), options, false)) {
+            for (boolean more = cursor.next(); more; ) {
+                Path file = directory.resolve(family.familyName() + "-" + files.size() + ".table");
+                more = writeFile(store, cursor, file);
+                files.add(file);
             }
         }
         return files;
     }
 
-    private void write(RocksStore database, RocksIterator records, Path file)
+    /** Fills one file, starting at the cursor's current entry. Returns whether entries remain. */
+    private boolean writeFile(RocksStore store, RangeCursor cursor, Path file)
             throws RocksDBException {
         try (EnvOptions env = new EnvOptions();
-                Options options = database.tableOptions();
-                SstFileWriter table = new SstFileWriter(env, options)) {
-            table.open(file.toString());
-            int count = 0;
+                Options options = store.tableOptions();
+                SstFileWriter writer = new SstFileWriter(env, options)) {
+            writer.open(file.toString());
+            int entries = 0;
             long bytes = 0;
-            for (boolean full = false; records.isValid() && !full; records.next()) {
-                byte[] key = records.key();
-                byte[] value = records.value();
-                table.put(key, value);
-                count++;
+            boolean more = true;
+            for (boolean full = false; more && !full; more = cursor.next()) {
+                byte[] key = cursor.key();
+                byte[] value = cursor.value();
+                writer.put(key, value);
+                entries++;
                 bytes += key.length + value.length;
-                if (count >= RECORDS_BETWEEN_CHECKS || bytes >= BYTES_BETWEEN_CHECKS) {
-                    count = 0;
+                if (entries >= ENTRIES_BETWEEN_CHECKS || bytes >= BYTES_BETWEEN_CHECKS) {
+                    entries = 0;
                     bytes = 0;
-                    checkGoingOn();
-                    full = table.fileSize() >= MAX_FILE_BYTES;
+                    checkMayContinue();
+                    full = writer.fileSize() >= MAX_FILE_BYTES;
                 }
             }
-            table.finish();
+            writer.finish();
+            return more;
         }
     }
 
-    private void checkGoingOn() {
+    private void checkMayContinue() {
         if (cancelled.getAsBoolean()) {
             throw new CancellationException("export of region " + region);
         }

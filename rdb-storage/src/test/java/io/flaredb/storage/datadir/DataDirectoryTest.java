@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.Command;
 import io.flaredb.storage.ChildProcess;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
@@ -147,9 +146,8 @@ final class DataDirectoryTest {
             database.createFamily(ColumnFamily.CAS);
         }
         try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
-            engine.apply(
-                    EngineTest.REGION,
-                    List.of(new Command.CompareAndSwap(Bytes.utf8("k"), 0, Bytes.EMPTY)));
+            EngineTest.write(
+                    engine, batch -> batch.compareAndSwap(Bytes.utf8("k"), 0, Bytes.EMPTY));
         }
     }
 

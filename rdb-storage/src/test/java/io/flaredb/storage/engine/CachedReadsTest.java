@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.RawEntry;
@@ -87,9 +86,9 @@ final class CachedReadsTest extends EngineTest {
         swap("k", 0, "old");
         readAll();
         try (StorageEngine source = StorageEngine.open(elsewhere.resolve("data"), SMALL)) {
-            try (StorageBatch batch = source.replicas().newBatch()) {
-                batch.apply(REGION, 8, new Command.RawPut(KEY, Bytes.utf8("new")));
-                batch.apply(REGION, 9, new Command.CompareAndSwap(KEY, 0, Bytes.utf8("new")));
+            try (StorageBatch batch = source.replicas().newBatch(REGION)) {
+                at(batch, 8).put(KEY, Bytes.utf8("new"));
+                at(batch, 9).compareAndSwap(KEY, 0, Bytes.utf8("new"));
                 batch.commit();
             }
             SnapshotFiles tables =
@@ -143,8 +142,8 @@ final class CachedReadsTest extends EngineTest {
                     batch.add(new RawEntry(key(key), value));
                 }
                 batch.add(new RawEntry(key(TOGETHER + random.nextInt(OTHERS)), value));
-                try (StorageBatch written = moving.replicas().newBatch()) {
-                    written.apply(REGION, n, new Command.RawPutAll(batch));
+                try (StorageBatch written = moving.replicas().newBatch(REGION)) {
+                    at(written, n).putAll(batch);
                     written.commit();
                 }
             }

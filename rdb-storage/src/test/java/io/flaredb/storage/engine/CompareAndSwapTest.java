@@ -4,11 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.Command;
-import io.flaredb.kv.command.CommandResult;
+import io.flaredb.storage.BatchPage;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.RawStore;
+import io.flaredb.storage.cas.CasEntry;
+import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
 import java.util.List;
@@ -16,12 +17,12 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 final class CompareAndSwapTest extends EngineTest {
-    private static final CommandResult ABSENT = new CommandResult.Conflict(0, null);
-    private static final CommandResult DELETED = new CommandResult.Swapped(0);
+    private static final CasOutcome ABSENT = new CasOutcome.Conflict(0, null);
+    private static final CasOutcome DELETED = new CasOutcome.Swapped(0);
 
     @Test
     void createsAnAbsentKeyAtVersionOne() {
-        assertThat(swap("k", 0, "a")).isEqualTo(new CommandResult.Swapped(1));
+        assertThat(swap("k", 0, "a")).isEqualTo(new CasOutcome.Swapped(1));
         assertThat(engine.getVersioned(Bytes.utf8("k")))
                 .isEqualTo(new CasValue(1, Bytes.utf8("a")));
     }
@@ -29,7 +30,7 @@ final class CompareAndSwapTest extends EngineTest {
     @Test
     void raisesTheVersionByOneWithEachSwap() {
         swap("k", 0, "a");
-        assertThat(swap("k", 1, "b")).isEqualTo(new CommandResult.Swapped(2));
+        assertThat(swap("k", 1, "b")).isEqualTo(new CasOutcome.Swapped(2));
         assertThat(engine.getVersioned(Bytes.utf8("k")))
                 .isEqualTo(new CasValue(2, Bytes.utf8("b")));
     }
@@ -79,7 +80,7 @@ final class CompareAndSwapTest extends EngineTest {
         swap("k", 2, "c");
         swapOut("k", 3);
         assertThat(engine.applyState(REGION).versionFloor()).isEqualTo(3);
-        assertThat(swap("k", 0, "again")).isEqualTo(new CommandResult.Swapped(4));
+        assertThat(swap("k", 0, "again")).isEqualTo(new CasOutcome.Swapped(4));
         assertThat(swap("k", 3, "stale")).isEqualTo(conflict(4, "again"));
     }
 
@@ -89,7 +90,7 @@ final class CompareAndSwapTest extends EngineTest {
         swap("k", 1, "b");
         swapOut("k", 2);
         reopen();
-        assertThat(swap("k", 0, "again")).isEqualTo(new CommandResult.Swapped(3));
+        assertThat(swap("k", 0, "again")).isEqualTo(new CasOutcome.Swapped(3));
     }
 
     @Test
@@ -105,13 +106,12 @@ final class CompareAndSwapTest extends EngineTest {
     @Test
     void letsOneOfTwoCompetingSwapsInABatchWin() {
         Bytes key = Bytes.utf8("k");
-        List<CommandResult> outcomes =
-                engine.apply(
-                        REGION,
+        List<CasOutcome> outcomes =
+                evaluate(batch ->
                         List.of(
-                                new Command.CompareAndSwap(key, 0, Bytes.utf8("first")),
-                                new Command.CompareAndSwap(key, 0, Bytes.utf8("second"))));
-        assertThat(outcomes).containsExactly(new CommandResult.Swapped(1), conflict(1, "first"));
+                                batch.compareAndSwap(key, 0, Bytes.utf8("first")),
+                                batch.compareAndSwap(key, 0, Bytes.utf8("second"))));
+        assertThat(outcomes).containsExactly(new CasOutcome.Swapped(1), conflict(1, "first"));
         assertThat(engine.getVersioned(key)).isEqualTo(new CasValue(1, Bytes.utf8("first")));
     }
 
@@ -120,60 +120,54 @@ final class CompareAndSwapTest extends EngineTest {
         swap("k", 0, "a");
         swap("other", 0, "b");
         Bytes key = Bytes.utf8("k");
-        Command refused = new Command.CompareAndDelete(key, 9);
-        List<CommandResult> outcomes =
-                engine.apply(
-                        REGION,
+        List<CasOutcome> outcomes =
+                evaluate(batch ->
                         List.of(
-                                refused,
-                                refused,
-                                new Command.CompareAndDelete(Bytes.utf8("other"), 9),
-                                refused,
-                                new Command.CompareAndSwap(key, 1, Bytes.utf8("c")),
-                                refused,
-                                new Command.CompareAndDelete(key, 2),
-                                refused));
+                                batch.compareAndDelete(key, 9),
+                                batch.compareAndDelete(key, 9),
+                                batch.compareAndDelete(Bytes.utf8("other"), 9),
+                                batch.compareAndDelete(key, 9),
+                                batch.compareAndSwap(key, 1, Bytes.utf8("c")),
+                                batch.compareAndDelete(key, 9),
+                                batch.compareAndDelete(key, 2),
+                                batch.compareAndDelete(key, 9)));
         assertThat(outcomes)
                 .containsExactly(
                         conflict(1, "a"),
                         conflict(1, "a"),
                         conflict(1, "b"),
                         conflict(1, "a"),
-                        new CommandResult.Swapped(2),
+                        new CasOutcome.Swapped(2),
                         conflict(2, "c"),
                         DELETED,
                         ABSENT);
         assertThat(valueOf(outcomes.get(1))).isSameAs(valueOf(outcomes.get(0)));
     }
 
-    private static @Nullable Bytes valueOf(CommandResult conflict) {
-        return ((CommandResult.Conflict) conflict).currentValue();
+    private static @Nullable Bytes valueOf(CasOutcome conflict) {
+        return ((CasOutcome.Conflict) conflict).currentValue();
     }
 
     @Test
     void seesDeletesAndFloorsOfItsOwnBatch() {
         Bytes key = Bytes.utf8("k");
-        List<CommandResult> outcomes =
-                engine.apply(
-                        REGION,
+        List<CasOutcome> outcomes =
+                evaluate(batch ->
                         List.of(
-                                new Command.CompareAndSwap(key, 0, Bytes.utf8("a")),
-                                new Command.CompareAndDelete(key, 1),
-                                new Command.CompareAndDelete(key, 1),
-                                new Command.CompareAndSwap(key, 0, Bytes.utf8("b"))));
+                                batch.compareAndSwap(key, 0, Bytes.utf8("a")),
+                                batch.compareAndDelete(key, 1),
+                                batch.compareAndDelete(key, 1),
+                                batch.compareAndSwap(key, 0, Bytes.utf8("b"))));
         assertThat(outcomes)
                 .containsExactly(
-                        new CommandResult.Swapped(1),
-                        DELETED,
-                        ABSENT,
-                        new CommandResult.Swapped(2));
+                        new CasOutcome.Swapped(1), DELETED, ABSENT, new CasOutcome.Swapped(2));
     }
 
     @Test
     void keepsRawAndSwappedRecordsApart() {
         put("k", "raw");
-        assertThat(swap("k", 0, "swapped")).isEqualTo(new CommandResult.Swapped(1));
-        apply(new Command.RawDelete(Bytes.utf8("k")));
+        assertThat(swap("k", 0, "swapped")).isEqualTo(new CasOutcome.Swapped(1));
+        write(batch -> batch.delete(Bytes.utf8("k")));
         assertThat(engine.get(Bytes.utf8("k"))).isNull();
         assertThat(engine.getVersioned(Bytes.utf8("k")))
                 .isEqualTo(new CasValue(1, Bytes.utf8("swapped")));
@@ -181,7 +175,7 @@ final class CompareAndSwapTest extends EngineTest {
 
     @Test
     void swapsInAnEmptyValue() {
-        assertThat(swap("k", 0, "")).isEqualTo(new CommandResult.Swapped(1));
+        assertThat(swap("k", 0, "")).isEqualTo(new CasOutcome.Swapped(1));
         assertThat(swap("k", 9, "x")).isEqualTo(conflict(1, ""));
     }
 
@@ -214,10 +208,54 @@ final class CompareAndSwapTest extends EngineTest {
                 CasRecord.encode(new CasValue(Long.MAX_VALUE, Bytes.utf8("a"))));
         engine = StorageEngine.open(dir, SMALL);
         assertThat(swap("k", Long.MAX_VALUE, "b"))
-                .isEqualTo(new CommandResult.Swapped(Long.MIN_VALUE));
+                .isEqualTo(new CasOutcome.Swapped(Long.MIN_VALUE));
         swapOut("k", Long.MIN_VALUE);
         swap("low", 0, "a"); // Long.MIN_VALUE + 1
         assertThat(engine.applyState(REGION).versionFloor()).isEqualTo(Long.MIN_VALUE);
-        assertThat(swap("k", 0, "c")).isEqualTo(new CommandResult.Swapped(Long.MIN_VALUE + 1));
+        assertThat(swap("k", 0, "c")).isEqualTo(new CasOutcome.Swapped(Long.MIN_VALUE + 1));
+    }
+
+    @Test
+    void swapsDurablyThroughTheEngineWithoutABatch() {
+        Bytes key = Bytes.utf8("k");
+
+        assertThat(engine.compareAndSwap(key, 0, Bytes.utf8("a")))
+                .isEqualTo(new CasOutcome.Swapped(1));
+        assertThat(engine.compareAndSwap(key, 1, Bytes.utf8("b")))
+                .isEqualTo(new CasOutcome.Swapped(2));
+        reopen();
+
+        assertThat(engine.compareAndSwap(key, 1, Bytes.utf8("c"))).isEqualTo(conflict(2, "b"));
+        assertThat(engine.getVersioned(key)).isEqualTo(new CasValue(2, Bytes.utf8("b")));
+    }
+
+    @Test
+    void unconditionalPutFollowsTheVersionRule() {
+        Bytes key = Bytes.utf8("k");
+
+        assertThat(putVersioned(key)).isEqualTo(1);
+        assertThat(putVersioned(key)).isEqualTo(2);
+        swapOut("k", 2);
+
+        assertThat(putVersioned(key)).isEqualTo(3);
+        assertThat(swap("k", 3, "b")).isEqualTo(new CasOutcome.Swapped(4));
+    }
+
+    private long putVersioned(Bytes key) {
+        return evaluate(batch -> batch.putVersioned(key, key));
+    }
+
+    @Test
+    void readsSeveralVersionedKeysInRequestOrderWithinTheByteLimit() {
+        swap("a", 0, "1");
+        swap("c", 0, "2");
+        swap("c", 1, "3");
+        put("b", "raw");
+        List<Bytes> keys = List.of(Bytes.utf8("c"), Bytes.utf8("b"), Bytes.utf8("a"));
+        CasEntry c = new CasEntry(Bytes.utf8("c"), 2, Bytes.utf8("3"));
+        CasEntry a = new CasEntry(Bytes.utf8("a"), 1, Bytes.utf8("1"));
+
+        assertThat(engine.getAllVersioned(keys, 20)).isEqualTo(new BatchPage<>(List.of(c, a), 3));
+        assertThat(engine.getAllVersioned(keys, 19)).isEqualTo(new BatchPage<>(List.of(c), 2));
     }
 }

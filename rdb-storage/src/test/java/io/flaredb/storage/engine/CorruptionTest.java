@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DirectoryCopy;
@@ -167,9 +166,8 @@ final class CorruptionTest {
         try (StorageEngine engine = StorageEngine.open(store, EngineTest.SMALL)) {
             assertDamaged(() -> engine.getVersioned(key));
             assertDamaged(() -> engine.scanVersioned(KeyRange.ALL, 1, 1));
-            assertDamaged(() ->
-                    engine.apply(
-                            EngineTest.REGION, List.of(new Command.CompareAndSwap(key, 0, key))));
+            assertDamaged(
+                    () -> EngineTest.write(engine, batch -> batch.compareAndSwap(key, 0, key)));
         }
         RawStore.put(store, ColumnFamily.RAFT_STATE, key, new byte[] {1});
         assertDamaged(() -> StorageEngine.open(store, EngineTest.SMALL));
@@ -197,9 +195,7 @@ final class CorruptionTest {
         Path live = dir.resolve("live");
         try (StorageEngine engine = StorageEngine.open(live, EngineTest.SMALL)) {
             for (int i = 0; i < RECORDS; i++) {
-                engine.apply(
-                        EngineTest.REGION,
-                        List.of(new Command.RawPut(key(i), value(i, valueBytes))));
+                engine.put(key(i), value(i, valueBytes));
             }
             DirectoryCopy.make(live, folder);
         }

@@ -5,10 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
-
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.EngineTest;
@@ -131,7 +129,7 @@ final class DiskFullTest {
             assertThatThrownBy(live::reopen).isInstanceOf(StorageException.class);
             KvReader reader = new KvReader(live);
             assertThat(reader.get(key(0))).isNotNull();
-            assertThat(reader.scan(KeyRange.ALL, 10, 10_000).entries()).hasSize(1);
+            assertThat(reader.scan(new RangeScan(KeyRange.ALL, 10, 10_000)).entries()).hasSize(1);
             disk.makeRoom();
             live.reopen();
             assertThat(reader.get(key(0))).isNotNull();
@@ -240,7 +238,7 @@ final class DiskFullTest {
 
     private static WriteSet put(Bytes key, byte[] value) {
         WriteSet effects = new WriteSet();
-        effects.changes().add(new Mutation(ColumnFamily.RAW, key, value));
+        effects.add(new Mutation(ColumnFamily.RAW, key, value));
         return effects;
     }
 
@@ -260,7 +258,7 @@ final class DiskFullTest {
                 .isInstanceOf(NotWritableException.class)
                 .hasMessageStartingWith(message)
                 .hasMessageMatching(".* [(]\\d+ KiB free, \\d+ KiB required[)]");
-        assertThatThrownBy(engine::newBatch)
+        assertThatThrownBy(() -> engine.newBatch(REGION))
                 .isInstanceOf(NotWritableException.class)
                 .hasMessageStartingWith(message);
         assertThatThrownBy(() -> engine.putRegion(REGION, new byte[0]))
@@ -278,8 +276,10 @@ final class DiskFullTest {
     }
 
     private @Nullable Throwable write(StorageEngine engine, int valueBytes) {
-        Command put = new Command.RawPut(key(written), Bytes.wrap(randomBytes(valueBytes)));
-        Throwable refusal = catchThrowable(() -> engine.apply(REGION, List.of(put)));
+        Bytes key = key(written);
+        Bytes value = Bytes.wrap(randomBytes(valueBytes));
+        Throwable refusal =
+                catchThrowable(() -> EngineTest.write(engine, batch -> batch.put(key, value)));
         if (refusal == null) {
             written++;
         }

@@ -6,7 +6,6 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
 import io.flaredb.storage.DataDirectoryInUseException;
 import io.flaredb.storage.EngineTest;
 import java.io.IOException;
@@ -59,8 +58,8 @@ final class LifecycleTest extends EngineTest {
 
     @Test
     void refusesEveryUseAfterTheClose() {
-        StorageBatch batch = engine.newBatch();
-        batch.apply(REGION, 1, new Command.RawPut(KEY, KEY));
+        StorageBatch batch = engine.newBatch(REGION);
+        at(batch, 1).put(KEY, KEY);
         engine.close();
         assertClosed(batch::commit);
         batch.close();

@@ -5,12 +5,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
-import io.flaredb.kv.command.CommandResult;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasEntry;
+import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasValue;
 import java.util.ArrayList;
 import java.util.List;
@@ -67,39 +66,41 @@ final class MonotonicReadsTest extends EngineTest {
         private void write(Random random, long batchNumber) {
             int from = random.nextInt(2 * KEYS);
             int count = 1 + random.nextInt(8);
-            List<CommandResult> outcomes = new ArrayList<>();
+
             long[] states = new long[2 * KEYS];
-            try (StorageBatch batch = engine.replicas().newBatch()) {
+            try (StorageBatch batch = engine.replicas().newBatch(REGIONS[number])) {
                 for (int n = 0; n < count; n++) {
                     int i = (from + n) % (2 * KEYS);
                     boolean deletes = random.nextInt(4) == 0;
                     states[i] = 2 * batchNumber + (deletes ? 0 : 1);
                     begun.set(i, states[i]);
-                    Command command = command(random, i, batchNumber, deletes);
-                    outcomes.add(batch.apply(REGIONS[number], ++index, command));
+                    write(at(batch, ++index), random, i, batchNumber, deletes);
                 }
                 batch.commit();
             }
             for (int n = 0; n < count; n++) {
                 int i = (from + n) % (2 * KEYS);
-                if (i >= KEYS) { // decided by what is stored: were that old it would conflict
-                    assertThat(outcomes.get(n)).isInstanceOf(CommandResult.Swapped.class);
-                    versions[i] = ((CommandResult.Swapped) outcomes.get(n)).version();
-                }
                 committed.set(i, states[i]);
             }
         }
 
-        private Command command(Random random, int i, long batchNumber, boolean deletes) {
+        private void write(
+                StorageBatch batch, Random random, int i, long batchNumber, boolean deletes) {
             Bytes key = key(i % KEYS);
             int padding = random.nextInt(8) == 0 ? TOO_LARGE : random.nextInt(40);
             Bytes value = Bytes.utf8(batchNumber + "-".repeat(1 + padding));
-            if (i < KEYS) {
-                return deletes ? new Command.RawDelete(key) : new Command.RawPut(key, value);
+            if (i >= KEYS) { // a stale read of the stored version would cause a conflict
+                CasOutcome outcome =
+                        deletes
+                                ? batch.compareAndDelete(key, versions[i])
+                                : batch.compareAndSwap(key, versions[i], value);
+                assertThat(outcome).isInstanceOf(CasOutcome.Swapped.class);
+                versions[i] = ((CasOutcome.Swapped) outcome).version();
+            } else if (deletes) {
+                batch.delete(key);
+            } else {
+                batch.put(key, value);
             }
-            return deletes
-                    ? new Command.CompareAndDelete(key, versions[i])
-                    : new Command.CompareAndSwap(key, versions[i], value);
         }
 
         void read(Random random) {

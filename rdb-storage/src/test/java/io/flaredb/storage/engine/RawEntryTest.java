@@ -5,13 +5,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
-import io.flaredb.kv.command.Command;
-import io.flaredb.kv.command.CommandResult;
 import io.flaredb.storage.BatchPage;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasValue;
 import java.util.List;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -21,7 +20,7 @@ final class RawEntryTest extends EngineTest {
 
     @Test
     void getsWhatWasPut() {
-        assertThat(put("k", "v")).isEqualTo(new CommandResult.Written());
+        engine.put(KEY, VALUE);
         assertThat(engine.get(KEY)).isEqualTo(VALUE);
     }
 
@@ -41,9 +40,9 @@ final class RawEntryTest extends EngineTest {
     @Test
     void deletes() {
         put("k", "v");
-        assertThat(apply(new Command.RawDelete(KEY))).isEqualTo(new CommandResult.Written());
+        write(batch -> batch.delete(KEY));
         assertThat(engine.get(KEY)).isNull();
-        assertThat(apply(new Command.RawDelete(KEY))).isEqualTo(new CommandResult.Written());
+        write(batch -> batch.delete(KEY));
     }
 
     @Test
@@ -55,8 +54,8 @@ final class RawEntryTest extends EngineTest {
 
     @Test
     void keepsTheLaterOfTwoEntriesWithOneKey() {
-        apply(
-                new Command.RawPutAll(
+        write(batch ->
+                batch.putAll(
                         List.of(
                                 new RawEntry(KEY, Bytes.utf8("first")),
                                 new RawEntry(Bytes.utf8("other"), VALUE),
@@ -70,8 +69,8 @@ final class RawEntryTest extends EngineTest {
         put("a", "1");
         put("c", "3");
         assertThat(engine.getAll(keys("c", "b", "a"), 100))
-                .isEqualTo(new BatchPage(List.of(entry("c", "3"), entry("a", "1")), 3));
-        assertThat(engine.getAll(List.of(), 100)).isEqualTo(new BatchPage(List.of(), 0));
+                .isEqualTo(new BatchPage<>(List.of(entry("c", "3"), entry("a", "1")), 3));
+        assertThat(engine.getAll(List.of(), 100)).isEqualTo(new BatchPage<>(List.of(), 0));
     }
 
     @Test
@@ -80,17 +79,17 @@ final class RawEntryTest extends EngineTest {
         put("c", "456");
         assertThat(engine.getAll(keys("a", "b", "c"), 8).keysDone()).isEqualTo(3);
         assertThat(engine.getAll(keys("a", "b", "c"), 7))
-                .isEqualTo(new BatchPage(List.of(entry("a", "123")), 2));
+                .isEqualTo(new BatchPage<>(List.of(entry("a", "123")), 2));
         assertThat(engine.getAll(keys("b", "a", "c"), 0))
-                .isEqualTo(new BatchPage(List.of(entry("a", "123")), 2));
+                .isEqualTo(new BatchPage<>(List.of(entry("a", "123")), 2));
     }
 
     @Test
     void holdsKeysAndValuesOfTheLargestSize() {
         Bytes key = Bytes.wrap(new byte[SizeLimits.MAX_KEY_BYTES]);
         Bytes value = Bytes.wrap(new byte[SizeLimits.MAX_VALUE_BYTES]);
-        apply(new Command.RawPut(key, value));
-        apply(new Command.CompareAndSwap(key, 0, value));
+        write(batch -> batch.put(key, value));
+        write(batch -> batch.compareAndSwap(key, 0, value));
         reopen();
         assertThat(engine.get(key)).isEqualTo(value);
         assertThat(engine.getVersioned(key)).isEqualTo(new CasValue(1, value));
@@ -99,19 +98,19 @@ final class RawEntryTest extends EngineTest {
     @Test
     void refusesAKeyOneByteTooLong() {
         Bytes key = Bytes.wrap(new byte[SizeLimits.MAX_KEY_BYTES + 1]);
-        assertRefused(new Command.RawPut(key, VALUE), "key is 4097 bytes; the maximum is 4096");
-        assertRefused(new Command.RawDelete(key), "key is 4097 bytes; the maximum is 4096");
+        assertRefused(batch -> batch.put(key, VALUE), "key is 4097 bytes; the maximum is 4096");
+        assertRefused(batch -> batch.delete(key), "key is 4097 bytes; the maximum is 4096");
         assertRefused(
-                new Command.CompareAndSwap(key, 0, VALUE),
+                batch -> batch.compareAndSwap(key, 0, VALUE),
                 "key is 4097 bytes; the maximum is 4096");
         assertRefused(
-                new Command.CompareAndDelete(key, 0), "key is 4097 bytes; the maximum is 4096");
+                batch -> batch.compareAndDelete(key, 0), "key is 4097 bytes; the maximum is 4096");
     }
 
     @Test
     void refusesAnEmptyKey() {
         assertRefused(
-                new Command.RawPut(Bytes.EMPTY, VALUE),
+                batch -> batch.put(Bytes.EMPTY, VALUE),
                 "key is empty; it must be between 1 and 4096 bytes");
     }
 
@@ -119,15 +118,18 @@ final class RawEntryTest extends EngineTest {
     void refusesAValueOneByteTooLong() {
         Bytes value = Bytes.wrap(new byte[SizeLimits.MAX_VALUE_BYTES + 1]);
         String problem = "value is 4194305 bytes; the maximum is 4194304";
-        assertRefused(new Command.RawPut(KEY, value), problem);
-        assertRefused(new Command.CompareAndSwap(KEY, 0, value), problem);
+        assertRefused(batch -> batch.put(KEY, value), problem);
+        assertRefused(batch -> batch.compareAndSwap(KEY, 0, value), problem);
     }
 
     @Test
     void putsNoneOfTheEntriesIfOneIsRefused() {
         assertRefused(
-                new Command.RawPutAll(
-                        List.of(new RawEntry(KEY, VALUE), new RawEntry(Bytes.EMPTY, VALUE))),
+                batch ->
+                        batch.putAll(
+                                List.of(
+                                        new RawEntry(KEY, VALUE),
+                                        new RawEntry(Bytes.EMPTY, VALUE))),
                 "key is empty; it must be between 1 and 4096 bytes");
         assertThat(engine.get(KEY)).isNull();
     }
@@ -140,8 +142,8 @@ final class RawEntryTest extends EngineTest {
         return new RawEntry(Bytes.utf8(key), Bytes.utf8(value));
     }
 
-    private void assertRefused(Command command, String problem) {
-        assertThatThrownBy(() -> apply(command))
+    private void assertRefused(Consumer<StorageBatch> writes, String problem) {
+        assertThatThrownBy(() -> write(writes))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage(problem);
         assertThat(engine.appliedIndex(REGION)).isZero();

@@ -2,9 +2,7 @@ package io.flaredb.storage.engine;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
-
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.Command;
 import io.flaredb.storage.DirectoryCopy;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.RaftLogEngine;
@@ -23,8 +21,8 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 class ReplicaStorageTest extends EngineTest {
     private void applyInMemory(long index, String key, String value) {
-        try (StorageBatch batch = engine.replicas().newBatch()) {
-            batch.apply(REGION, index, new Command.RawPut(Bytes.utf8(key), Bytes.utf8(value)));
+        try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
+            at(batch, index).put(Bytes.utf8(key), Bytes.utf8(value));
             batch.commit();
         }
     }
@@ -75,10 +73,10 @@ class ReplicaStorageTest extends EngineTest {
     @Test
     void batchesOfTwoRegionsMayBeOpenTogether() {
         RegionId other = new RegionId(8);
-        try (StorageBatch one = engine.replicas().newBatch();
-                StorageBatch two = engine.replicas().newBatch()) {
-            one.apply(REGION, 1, new Command.RawPut(Bytes.utf8("a"), Bytes.utf8("1")));
-            two.apply(other, 1, new Command.RawPut(Bytes.utf8("b"), Bytes.utf8("2")));
+        try (StorageBatch one = engine.replicas().newBatch(REGION);
+                StorageBatch two = engine.replicas().newBatch(other)) {
+            at(one, 1).put(Bytes.utf8("a"), Bytes.utf8("1"));
+            at(two, 1).put(Bytes.utf8("b"), Bytes.utf8("2"));
             two.commit();
             one.commit();
         }

@@ -3,7 +3,6 @@ package io.flaredb.storage.engine;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.Command;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
@@ -67,12 +66,10 @@ final class ReplicatedWrites {
         RawEntry padding =
                 new RawEntry(
                         Bytes.utf8("padding" + index % 100), Bytes.wrap(new byte[PADDING_BYTES]));
-        try (StorageBatch batch = engine.replicas().newBatch()) {
-            batch.apply(
-                    REGION,
-                    2 * index - 1,
-                    new Command.RawPutAll(List.of(new RawEntry(RAW_KEY, value), padding)));
-            batch.apply(REGION, 2 * index, new Command.CompareAndSwap(CAS_KEY, version, value));
+        try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
+            EngineTest.at(batch, 2 * index - 1)
+                    .putAll(List.of(new RawEntry(RAW_KEY, value), padding));
+            EngineTest.at(batch, 2 * index).compareAndSwap(CAS_KEY, version, value);
             batch.commit();
         }
     }

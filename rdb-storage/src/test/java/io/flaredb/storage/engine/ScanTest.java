@@ -5,7 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.storage.CountPage;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ScanPage;
@@ -25,9 +26,9 @@ final class ScanTest extends EngineTest {
     @Test
     void readsInOrderOfUnsignedBytes() {
         for (int first : new int[] {0x80, 0x7f, 0xff, 0x00}) {
-            apply(new Command.RawPut(Bytes.of(new byte[] {(byte) first}), Bytes.EMPTY));
+            write(batch -> batch.put(Bytes.of(new byte[] {(byte) first}), Bytes.EMPTY));
         }
-        apply(new Command.RawPut(Bytes.of(new byte[] {0x7f, 0x00}), Bytes.EMPTY));
+        write(batch -> batch.put(Bytes.of(new byte[] {0x7f, 0x00}), Bytes.EMPTY));
         assertThat(engine.scan(KeyRange.ALL, 10, NO_BYTE_LIMIT).entries())
                 .extracting(RawEntry::key)
                 .containsExactly(
@@ -114,8 +115,8 @@ final class ScanTest extends EngineTest {
                 CompletableFuture.runAsync(() -> {
                     for (int i = 1; !done.get(); i++) {
                         Bytes value = Bytes.utf8(Integer.toString(i));
-                        apply(
-                                new Command.RawPutAll(
+                        write(batch ->
+                                batch.putAll(
                                         List.of(
                                                 new RawEntry(Bytes.utf8("a"), value),
                                                 new RawEntry(Bytes.utf8("z"), value))));
@@ -143,7 +144,7 @@ final class ScanTest extends EngineTest {
             entries.add(
                     new RawEntry(Bytes.utf8("k%04d".formatted(i)), Bytes.wrap(new byte[1_000])));
         }
-        apply(new Command.RawPutAll(entries));
+        write(batch -> batch.putAll(entries));
         long[] sizes =
                 engine.approximateSizesBytes(
                         List.of(
@@ -156,6 +157,74 @@ final class ScanTest extends EngineTest {
         assertThat(sizes[1]).isBetween(1L, all);
         assertThat(sizes[2]).isLessThan(all / 10);
         assertThat(sizes[3]).isZero();
+    }
+
+    @Test
+    void reverseScanExcludesTheEndAndIncludesTheStart() {
+        putAll("a", "b", "c", "d");
+
+        assertThat(reverse(range("b", "d"), 10, NO_BYTE_LIMIT).entries())
+                .extracting(e -> e.key().utf8())
+                .containsExactly("c", "b");
+        assertThat(reverse(range("bb", ""), 10, NO_BYTE_LIMIT).entries())
+                .extracting(e -> e.key().utf8())
+                .containsExactly("d", "c");
+        assertThat(reverse(range("c", "a"), 10, NO_BYTE_LIMIT).entries()).isEmpty();
+    }
+
+    @Test
+    void reverseScanResumesWithTheLastKeyAsTheExclusiveEnd() {
+        putAll("a", "b", "c"); // 1 + 3 bytes each
+
+        assertThat(reverse(KeyRange.ALL, 2, NO_BYTE_LIMIT).resumeKey()).isEqualTo(Bytes.utf8("b"));
+        assertThat(reverse(KeyRange.ALL, 10, 0).resumeKey()).isEqualTo(Bytes.utf8("c"));
+        assertThat(reverse(KeyRange.ALL, 3, NO_BYTE_LIMIT).resumeKey()).isNull();
+    }
+
+    private ScanPage<RawEntry> reverse(KeyRange range, int limit, long maxBytes) {
+        return engine.scan(new RangeScan(range, limit, maxBytes, true, false));
+    }
+
+    @Test
+    void keysOnlyScanReturnsVersionsAndDoesNotCountValues() {
+        putAll("a", "b");
+        swap("a", 0, "first");
+        swap("a", 1, "second");
+        RangeScan keysOnly = new RangeScan(KeyRange.ALL, 10, 2, false, true);
+
+        assertThat(engine.scan(keysOnly).entries())
+                .containsExactly(
+                        new RawEntry(Bytes.utf8("a"), Bytes.EMPTY),
+                        new RawEntry(Bytes.utf8("b"), Bytes.EMPTY));
+        assertThat(engine.scanVersioned(keysOnly).entries())
+                .containsExactly(new CasEntry(Bytes.utf8("a"), 2, Bytes.EMPTY));
+    }
+
+    @Test
+    void countStopsAtTheLimitAndReturnsTheResumeKey() {
+        putAll("a", "b", "c");
+        swap("a", 0, "1");
+
+        assertThat(engine.count(KeyRange.ALL, 2)).isEqualTo(new CountPage(2, Bytes.utf8("c")));
+        assertThat(engine.count(KeyRange.ALL, 3)).isEqualTo(new CountPage(3, null));
+        assertThat(engine.count(range("b", "c"), 3)).isEqualTo(new CountPage(1, null));
+        assertThat(engine.countVersioned(KeyRange.ALL, 3)).isEqualTo(new CountPage(1, null));
+    }
+
+    @Test
+    void countAndKeysOnlyScanBoundTheValuesThatTheySkip() {
+        Bytes value = Bytes.wrap(new byte[SizeLimits.MAX_VALUE_BYTES]);
+        int perPage = (int) (KvReader.MAX_SKIPPED_VALUE_BYTES / value.size());
+        for (int i = 0; i <= perPage; i++) {
+            engine.put(Bytes.wrap(new byte[] {(byte) i}), value);
+        }
+        Bytes last = Bytes.wrap(new byte[] {(byte) perPage});
+
+        assertThat(engine.count(KeyRange.ALL, 100)).isEqualTo(new CountPage(perPage, last));
+        assertThat(
+                        engine.scan(new RangeScan(KeyRange.ALL, 100, NO_BYTE_LIMIT, false, true))
+                                .resumeKey())
+                .isEqualTo(last);
     }
 
     private static Bytes ofOneMoment(List<RawEntry> entries) {

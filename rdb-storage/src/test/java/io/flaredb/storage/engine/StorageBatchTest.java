@@ -6,11 +6,13 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
-import io.flaredb.kv.command.CommandResult;
+import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.storage.mutation.WriteSet;
 import java.time.Duration;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Test;
@@ -18,13 +20,12 @@ import org.junit.jupiter.api.Test;
 final class StorageBatchTest extends EngineTest {
     private static final Bytes KEY = Bytes.utf8("k");
     private static final Bytes VALUE = Bytes.utf8("v");
-    private static final Command PUT = new Command.RawPut(KEY, VALUE);
 
     @Test
     void writesNothingBeforeTheCommit() {
-        try (StorageBatch batch = engine.newBatch()) {
-            batch.apply(REGION, 1, PUT);
-            batch.apply(REGION, 2, new Command.CompareAndSwap(KEY, 0, VALUE));
+        try (StorageBatch batch = engine.newBatch(REGION)) {
+            at(batch, 1).put(KEY, VALUE);
+            at(batch, 2).compareAndSwap(KEY, 0, VALUE);
             assertThat(engine.get(KEY)).isNull();
             assertThat(engine.getVersioned(KEY)).isNull();
             assertThat(engine.appliedIndex(REGION)).isZero();
@@ -38,12 +39,12 @@ final class StorageBatchTest extends EngineTest {
     @Test
     void leavesNoTraceWithoutACommit() {
         swap("k", 0, "old");
-        try (StorageBatch batch = engine.newBatch()) {
-            batch.apply(REGION, 2, PUT);
-            batch.apply(REGION, 3, new Command.CompareAndDelete(KEY, 1));
+        try (StorageBatch batch = engine.newBatch(REGION)) {
+            at(batch, 2).put(KEY, VALUE);
+            at(batch, 3).compareAndDelete(KEY, 1);
         }
         assertThat(engine.get(KEY)).isNull();
-        assertThat(swap("k", 1, "new")).isEqualTo(new CommandResult.Swapped(2));
+        assertThat(swap("k", 1, "new")).isEqualTo(new CasOutcome.Swapped(2));
         assertThat(engine.applyState(REGION).versionFloor()).isZero();
         assertThat(engine.appliedIndex(REGION)).isEqualTo(2);
     }
@@ -63,9 +64,9 @@ final class StorageBatchTest extends EngineTest {
 
     @Test
     void goesOnAfterAConflict() {
-        try (StorageBatch batch = engine.newBatch()) {
-            batch.apply(REGION, 1, new Command.CompareAndSwap(KEY, 9, VALUE));
-            batch.apply(REGION, 2, PUT);
+        try (StorageBatch batch = engine.newBatch(REGION)) {
+            at(batch, 1).compareAndSwap(KEY, 9, VALUE);
+            at(batch, 2).put(KEY, VALUE);
             batch.commit();
         }
         assertThat(engine.get(KEY)).isEqualTo(VALUE);
@@ -75,11 +76,11 @@ final class StorageBatchTest extends EngineTest {
 
     @Test
     void isUsableAfterARefusedCommand() {
-        try (StorageBatch batch = engine.newBatch()) {
-            batch.apply(REGION, 1, PUT);
-            assertThatThrownBy(() -> batch.apply(REGION, 2, new Command.RawDelete(Bytes.EMPTY)))
+        try (StorageBatch batch = engine.newBatch(REGION)) {
+            at(batch, 1).put(KEY, VALUE);
+            assertThatThrownBy(() -> batch.delete(Bytes.EMPTY))
                     .isInstanceOf(IllegalArgumentException.class);
-            batch.apply(REGION, 2, new Command.RawPut(Bytes.utf8("b"), VALUE));
+            at(batch, 2).put(Bytes.utf8("b"), VALUE);
             batch.commit();
         }
         assertThat(engine.scan(KeyRange.ALL, 10, 1_000).entries()).hasSize(2);
@@ -89,45 +90,57 @@ final class StorageBatchTest extends EngineTest {
     @Test
     void refusesACommandThatIsAppliedAlready() {
         put("k", "v");
-        try (StorageBatch batch = engine.newBatch()) {
-            assertThatThrownBy(() -> batch.apply(REGION, 1, PUT))
+        try (StorageBatch batch = engine.newBatch(REGION)) {
+            assertThatThrownBy(() -> at(batch, 1).put(KEY, VALUE))
                     .isInstanceOf(IllegalArgumentException.class)
-                    .hasMessage("command 1 of region 7 is already applied: it is at 1");
-            batch.apply(REGION, 5, PUT);
-            assertThatThrownBy(() -> batch.apply(REGION, 5, PUT))
+                    .hasMessage("entry 1 of region 7 is already applied; the applied index is 1");
+            at(batch, 5).put(KEY, VALUE);
+            assertThatThrownBy(() -> at(batch, 5).put(KEY, VALUE))
                     .isInstanceOf(IllegalArgumentException.class)
-                    .hasMessage("command 5 of region 7 is already applied: it is at 5");
+                    .hasMessage("entry 5 of region 7 is already applied; the applied index is 5");
         }
     }
 
     @Test
-    void letsTheCommandsOfOneEntryShareItsIndex() {
-        try (StorageBatch batch = engine.newBatch()) {
-            batch.share(REGION, 3);
-            batch.apply(REGION, 3, PUT);
-            batch.apply(REGION, 3, new Command.CompareAndSwap(KEY, 0, VALUE));
-            assertThat(batch.apply(REGION, 3, new Command.CompareAndSwap(KEY, 1, VALUE)))
-                    .isEqualTo(new CommandResult.Swapped(2));
-            assertThatThrownBy(() -> batch.share(REGION, 2))
+    void commitsSeveralWritesUnderOneIndex() {
+        try (StorageBatch batch = engine.newBatch(REGION)) {
+            batch.advanceTo(3);
+            batch.put(KEY, VALUE);
+            batch.compareAndSwap(KEY, 0, VALUE);
+            assertThat(batch.compareAndSwap(KEY, 1, VALUE)).isEqualTo(new CasOutcome.Swapped(2));
+            assertThatThrownBy(() -> batch.advanceTo(2))
                     .isInstanceOf(IllegalArgumentException.class);
-            batch.apply(REGION, 4, PUT);
+            at(batch, 4).put(KEY, VALUE);
             batch.commit();
         }
+
         assertThat(engine.appliedIndex(REGION)).isEqualTo(4);
-        try (StorageBatch batch = engine.newBatch()) {
-            assertThatThrownBy(() -> batch.share(REGION, 4))
+        try (StorageBatch batch = engine.newBatch(REGION)) {
+            assertThatThrownBy(() -> batch.advanceTo(4))
                     .isInstanceOf(IllegalArgumentException.class)
-                    .hasMessage("command 4 of region 7 is already applied: it is at 4");
+                    .hasMessage("entry 4 of region 7 is already applied; the applied index is 4");
         }
+    }
+
+    @Test
+    void rejectsRegionStateInAColumnFamilyOfUserKeys() {
+        WriteSet changes = new WriteSet();
+        changes.add(new Mutation(ColumnFamily.CAS, KEY, new byte[0]));
+
+        assertThatThrownBy(() -> write(batch -> batch.writeRegionState(changes)))
+                .hasMessage("column family cas is not keyed by region");
     }
 
     @Test
     void countsEachRegionOnItsOwn() {
         RegionId other = new RegionId(8);
-        try (StorageBatch batch = engine.newBatch()) {
-            batch.apply(REGION, 4, new Command.CompareAndSwap(KEY, 0, VALUE));
-            batch.apply(REGION, 5, new Command.CompareAndDelete(KEY, 1));
-            batch.apply(other, 1, new Command.CompareAndSwap(Bytes.utf8("other"), 0, VALUE));
+        try (StorageBatch batch = engine.newBatch(REGION)) {
+            at(batch, 4).compareAndSwap(KEY, 0, VALUE);
+            at(batch, 5).compareAndDelete(KEY, 1);
+            batch.commit();
+        }
+        try (StorageBatch batch = engine.newBatch(other)) {
+            at(batch, 1).compareAndSwap(Bytes.utf8("other"), 0, VALUE);
             batch.commit();
         }
         reopen();
@@ -140,18 +153,18 @@ final class StorageBatchTest extends EngineTest {
 
     @Test
     void cannotBeUsedAfterTheCommit() {
-        try (StorageBatch batch = engine.newBatch()) {
+        try (StorageBatch batch = engine.newBatch(REGION)) {
             batch.commit();
             assertThatThrownBy(batch::commit).isInstanceOf(IllegalStateException.class);
-            assertThatThrownBy(() -> batch.apply(REGION, 1, PUT))
+            assertThatThrownBy(() -> at(batch, 1).put(KEY, VALUE))
                     .isInstanceOf(IllegalStateException.class);
         }
     }
 
     @Test
     void refusesASecondBatchOfTheSameThread() {
-        try (StorageBatch batch = engine.newBatch()) {
-            assertThatThrownBy(engine::newBatch)
+        try (StorageBatch batch = engine.newBatch(REGION)) {
+            assertThatThrownBy(() -> engine.newBatch(REGION))
                     .isInstanceOf(IllegalStateException.class)
                     .hasMessage("this thread has a batch open already");
             batch.close();
@@ -162,10 +175,10 @@ final class StorageBatchTest extends EngineTest {
 
     @Test
     void makesOtherWritersWait() throws Exception {
-        FutureTask<CommandResult> swap = new FutureTask<>(() -> swap("k", 0, "late"));
+        FutureTask<CasOutcome> swap = new FutureTask<>(() -> swap("k", 0, "late"));
         Thread other = Thread.ofPlatform().unstarted(swap);
-        try (StorageBatch batch = engine.newBatch()) {
-            batch.apply(REGION, 1, new Command.CompareAndSwap(KEY, 0, VALUE));
+        try (StorageBatch batch = engine.newBatch(REGION)) {
+            at(batch, 1).compareAndSwap(KEY, 0, VALUE);
             other.start();
             await().atMost(Duration.ofSeconds(60))
                     .until(() -> other.getState() == Thread.State.WAITING);

@@ -4,14 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.kv.command.Command;
 import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageStats;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StoreIdentity;
-import java.util.List;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
 
@@ -105,7 +103,10 @@ final class StoreStateTest extends EngineTest {
     @Test
     void appliesCommandsForTheStoreItself() {
         engine.writeIdentity(new StoreIdentity(ProcessRole.PLACEMENT_DRIVER, ID, 9, 0));
-        engine.apply(RegionId.STORE, List.of(new Command.RawPut(Bytes.utf8("k"), Bytes.utf8("v"))));
+        try (StorageBatch batch = engine.newBatch(RegionId.STORE)) {
+            at(batch, 1).put(Bytes.utf8("k"), Bytes.utf8("v"));
+            batch.commit();
+        }
         reopen();
         assertThat(engine.appliedIndex(RegionId.STORE)).isEqualTo(1);
         assertThat(engine.identity()).isPresent();

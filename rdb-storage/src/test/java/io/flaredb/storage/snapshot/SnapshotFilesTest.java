@@ -5,18 +5,20 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
+import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.EngineTest;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.raftlog.HardState;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -45,21 +47,25 @@ class SnapshotFilesTest extends EngineTest {
         other.close();
     }
 
-    private static void apply(StorageEngine engine, long index, Command... commands) {
-        try (StorageBatch batch = engine.replicas().newBatch()) {
-            for (int i = 0; i < commands.length; i++) {
-                batch.apply(REGION, index + i, commands[i]);
+    private interface Write {
+        void to(StorageBatch batch);
+    }
+
+    private static void apply(StorageEngine engine, long index, Write... writes) {
+        try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
+            for (int i = 0; i < writes.length; i++) {
+                writes[i].to(at(batch, index + i));
             }
             batch.commit();
         }
     }
 
-    private static Command putting(String key, String value) {
-        return new Command.RawPut(Bytes.utf8(key), Bytes.utf8(value));
+    private static Write putting(String key, String value) {
+        return batch -> batch.put(Bytes.utf8(key), Bytes.utf8(value));
     }
 
-    private static Command swapIn(String key, String value) {
-        return new Command.CompareAndSwap(Bytes.utf8(key), 0, Bytes.utf8(value));
+    private static Write swapIn(String key, String value) {
+        return batch -> batch.compareAndSwap(Bytes.utf8(key), 0, Bytes.utf8(value));
     }
 
     private SnapshotFiles exported(KeyRange range) {
@@ -82,7 +88,7 @@ class SnapshotFilesTest extends EngineTest {
                 putting("c", "2"),
                 putting("d", "not mine"));
         apply(engine, 5, swapIn("b", "x"), swapIn("c", "y"));
-        apply(engine, 7, new Command.CompareAndDelete(Bytes.utf8("c"), 1));
+        apply(engine, 7, batch -> batch.compareAndDelete(Bytes.utf8("c"), 1));
         apply(
                 other,
                 1,
@@ -127,7 +133,7 @@ class SnapshotFilesTest extends EngineTest {
     @Test
     void leavesNoVersionFloorOfTheRecordsItReplaces() {
         apply(other, 1, swapIn("b", "old"));
-        apply(other, 2, new Command.CompareAndDelete(Bytes.utf8("b"), 1));
+        apply(other, 2, batch -> batch.compareAndDelete(Bytes.utf8("b"), 1));
         other.replicas().flush();
         assertThat(other.applyState(REGION).versionFloor()).isEqualTo(1);
         apply(engine, 1, putting("b", "1"));
@@ -143,7 +149,9 @@ class SnapshotFilesTest extends EngineTest {
     }
 
     private static RegionChecksum digest(StorageEngine engine) {
-        return engine.replicas().checksum(REGION, B_TO_D, () -> false, Runnable::run).join();
+        return engine.replicas()
+                .checksum(REGION, B_TO_D, Canonicalizer.AS_STORED, () -> false, Runnable::run)
+                .join();
     }
 
     @Test
@@ -175,11 +183,16 @@ class SnapshotFilesTest extends EngineTest {
             apply(engine, i, putting("c" + i, "v"));
             KeyRange one = new KeyRange(Bytes.utf8("c" + i), Bytes.utf8("c" + (i + 1)));
             Path folder = engine.replicas().staging("out" + i);
-            tables.addAll(engine.replicas().export(REGION, one, folder, () -> false).raw());
+            tables.addAll(
+                    engine.replicas()
+                            .export(REGION, one, folder, () -> false)
+                            .of(ColumnFamily.RAW));
         }
         assertThat(tables).hasSize(40);
 
-        SnapshotFiles all = new SnapshotFiles(50, 0, tables, List.of(), List.of());
+        SnapshotFiles all =
+                new SnapshotFiles(
+                        ApplyState.NONE.withAppliedIndex(50), Map.of(ColumnFamily.RAW, tables));
         other.replicas().install(REGION, B_TO_D, all, 0, NOTE, () -> {});
 
         assertThat(raw(other)).isEqualTo(raw(engine));
@@ -217,7 +230,11 @@ class SnapshotFilesTest extends EngineTest {
         CompletableFuture<RegionChecksum> digest =
                 engine.replicas()
                         .checksum(
-                                REGION, B_TO_D, () -> asked.incrementAndGet() == 2, Runnable::run);
+                                REGION,
+                                B_TO_D,
+                                Canonicalizer.AS_STORED,
+                                () -> asked.incrementAndGet() == 2,
+                                Runnable::run);
         assertThat(digest).isCompletedExceptionally();
         assertThatThrownBy(digest::join).isInstanceOf(CancellationException.class);
     }
@@ -225,7 +242,8 @@ class SnapshotFilesTest extends EngineTest {
     private void installInPart() {
         SnapshotFiles lost =
                 new SnapshotFiles(
-                        1, 0, List.of(otherDir.resolve("absent.table")), List.of(), List.of());
+                        ApplyState.NONE.withAppliedIndex(1),
+                        Map.of(ColumnFamily.RAW, List.of(otherDir.resolve("absent.table"))));
         assertThatThrownBy(() -> other.replicas().install(REGION, B_TO_D, lost, 0, NOTE, () -> {}))
                 .isInstanceOf(StorageException.class);
     }

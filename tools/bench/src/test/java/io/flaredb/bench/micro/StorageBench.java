@@ -1,11 +1,13 @@
 package io.flaredb.bench.micro;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.apply.ApplyBatch;
+import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
-import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -38,6 +40,7 @@ public class StorageBench {
     private final long[] versions = new long[BenchData.KEYS];
     private Path directory;
     private StorageEngine engine;
+    private KvStateMachine machine;
     private long index;
 
     /** Opens an engine in a temporary directory and preloads all raw and CAS keys. */
@@ -45,6 +48,7 @@ public class StorageBench {
     public void open() throws IOException {
         directory = BenchData.newDirectory();
         engine = StorageEngine.open(directory, StorageOptions.defaults());
+        machine = new KvStateMachine(engine.replicas(), REGION, KeyRange.ALL, null);
         for (int key = 0; key < BenchData.KEYS; key++) {
             apply(new Command.RawPut(records.key(key), records.value()));
             swap(key);
@@ -89,8 +93,8 @@ public class StorageBench {
     }
 
     private CommandResult apply(Command command) {
-        try (StorageBatch batch = engine.replicas().newBatch()) {
-            CommandResult outcome = batch.apply(REGION, ++index, command);
+        try (ApplyBatch batch = machine.newBatch()) {
+            CommandResult outcome = batch.beginEntry(++index).apply(command);
             batch.commit();
             return outcome;
         }

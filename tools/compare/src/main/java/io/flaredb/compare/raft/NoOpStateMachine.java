@@ -2,7 +2,6 @@ package io.flaredb.compare.raft;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.kv.command.Command;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.StateMachine;
 import io.flaredb.storage.RegionId;
@@ -27,8 +26,9 @@ final class NoOpStateMachine implements StateMachine<Long> {
 
     @Override
     public List<Long> apply(List<Entry> entries) {
-        try (StorageBatch batch = engine.replicas().newBatch()) {
-            batch.apply(region, entries.getLast().index(), new Command.RawPut(KEY, Bytes.EMPTY));
+        try (StorageBatch batch = engine.replicas().newBatch(region)) {
+            batch.advanceTo(entries.getLast().index());
+            batch.put(KEY, Bytes.EMPTY);
             batch.commit();
         }
         return entries.stream().map(Entry::index).toList();

@@ -1,0 +1,141 @@
+package io.flaredb.kv.apply;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.session.SessionDelta;
+import io.flaredb.kv.session.SessionStore;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.StorageException;
+import io.flaredb.storage.engine.StorageBatch;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Applies consecutive log entries of one region and commits their effects atomically: the data, the
+ * deduplication records and the applied index.
+ *
+ * <p>Call {@link #beginEntry} for each log entry, followed by that entry's commands. The batch is
+ * confined to the apply thread, which must close it.
+ */
+public final class ApplyBatch implements AutoCloseable {
+    private final StorageBatch storage;
+    private final SessionStore sessions;
+    private final @Nullable ApplyObserver observer;
+    private final List<KvChange> changes = new ArrayList<>();
+    private final CommandExecutor executor;
+    private @Nullable SessionDelta delta; // null until a command uses a session
+    private long index;
+    private long position;
+    private boolean committed;
+
+    ApplyBatch(
+            StorageBatch storage,
+            RegionId region,
+            KeyRange range,
+            SessionStore sessions,
+            @Nullable ApplyObserver observer) {
+        this.storage = storage;
+        this.sessions = sessions;
+        this.observer = observer;
+        this.executor =
+                new CommandExecutor(storage, region, range, observer == null ? null : changes);
+    }
+
+    /**
+     * Starts the log entry at {@code index}, which becomes the applied index on commit.
+     *
+     * @return this batch
+     * @throws IllegalArgumentException if {@code index} is not above the applied index
+     */
+    public ApplyBatch beginEntry(long index) {
+        storage.advanceTo(index);
+        this.index = index;
+        this.position = index * RaftCommand.Batch.MAX_PARTS;
+        return this;
+    }
+
+    /**
+     * Executes a write without deduplication.
+     *
+     * @throws IllegalArgumentException if the command is invalid; the batch remains usable
+     */
+    public CommandResult apply(Command command) {
+        return executor.execute(index, command);
+    }
+
+    /**
+     * Executes a write unless it is a duplicate, and records its result.
+     *
+     * @param nowMillis the time recorded in the log entry
+     * @throws IllegalArgumentException if the command is invalid; no result is recorded
+     */
+    public DedupResult apply(ClientRequestId id, long nowMillis, Command command) {
+        return delta().execute(id, position++, nowMillis, () -> apply(command));
+    }
+
+    /** Returns the outcome of a write, and fences the write if it has not been executed. */
+    public DedupResult resolve(ClientRequestId id, long nowMillis) {
+        return delta().resolve(id, position++, nowMillis);
+    }
+
+    /** Expires the sessions that were last active before {@code beforeMillis}. */
+    public void expireSessions(long beforeMillis) {
+        delta().expireIdle(beforeMillis);
+    }
+
+    /** Prefetches the versions that the idempotent CAS writes of a batch entry will compare. */
+    void prefetch(List<RaftCommand.ClientCommand> parts) {
+        List<Bytes> keys = new ArrayList<>(parts.size());
+        for (RaftCommand.ClientCommand part : parts) {
+            if (part instanceof RaftCommand.IdempotentWrite(_, _, Command.CompareAndSwap swap)) {
+                keys.add(swap.key());
+            }
+        }
+        if (!keys.isEmpty()) {
+            storage.prefetchVersions(keys);
+        }
+    }
+
+    private SessionDelta delta() {
+        if (delta == null) {
+            delta = sessions.newDelta();
+        }
+        return delta;
+    }
+
+    /**
+     * Makes the effects visible to readers, then notifies the observer. The commit is not synced:
+     * after a crash, the Raft log is replayed from the last flushed index.
+     *
+     * @throws StorageException if the storage engine failed
+     */
+    public void commit() {
+        if (delta != null) {
+            storage.writeRegionState(delta.toWriteSet());
+        }
+        storage.commit();
+        committed = true;
+        if (delta != null) {
+            delta.committed();
+        }
+        if (observer != null && !changes.isEmpty()) {
+            observer.onApplied(Collections.unmodifiableList(changes));
+        }
+    }
+
+    /** Discards the batch unless it was committed. */
+    @Override
+    public void close() {
+        if (!committed && delta != null) {
+            sessions.invalidate(); // the cached table has changes that storage does not have
+        }
+        storage.close();
+    }
+}

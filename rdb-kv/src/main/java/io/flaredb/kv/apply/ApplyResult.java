@@ -1,0 +1,19 @@
+package io.flaredb.kv.apply;
+
+import io.flaredb.kv.session.DedupResult;
+import java.util.List;
+
+/** The result of applying one Raft log entry, or one command of a batch entry. */
+public sealed interface ApplyResult {
+    /** The outcome of a write or of a write resolution. */
+    record Completed(DedupResult outcome) implements ApplyResult {}
+
+    /** The results of the commands in a batch entry, in order. */
+    record Batch(List<ApplyResult> parts) implements ApplyResult {}
+
+    /** An administrative entry was applied. It has no result. */
+    record Done() implements ApplyResult {}
+
+    /** The write is invalid and had no effect. Every replica rejects it for the same reason. */
+    record Rejected(String reason) implements ApplyResult {}
+}

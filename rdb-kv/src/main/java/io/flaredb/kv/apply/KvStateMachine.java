@@ -1,0 +1,185 @@
+package io.flaredb.kv.apply;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.session.DedupResult;
+import io.flaredb.kv.session.SessionStore;
+import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.NotWritableException;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.StorageException;
+import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.snapshot.Canonicalizer;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The replicated state machine of one region: applies committed Raft log entries to the storage
+ * engine.
+ *
+ * <p>Commands are evaluated in log order without locks. Of two swaps that expect the same version,
+ * exactly one succeeds, and it is the same one on every replica. The state depends only on the log,
+ * not on how entries are grouped into calls.
+ *
+ * <p>One thread at a time may apply entries. Any thread may query {@link #sessions()}.
+ */
+public final class KvStateMachine {
+    /** Supplies the replica-independent form of the state machine's entries to checksums. */
+    public static final Canonicalizer CANONICALIZER =
+            (family, stored, checksum) -> {
+                if (family == ColumnFamily.REQUESTS) {
+                    SessionStore.canonicalize(stored, checksum);
+                } else {
+                    Canonicalizer.AS_STORED.canonicalize(family, stored, checksum);
+                }
+            };
+
+    /**
+     * A committed log entry.
+     *
+     * @param index unsigned
+     */
+    public record CommittedEntry(long index, RaftCommand command) {}
+
+    /**
+     * Handles the entries whose effects lie outside the key-value data, on the apply thread. These
+     * entries do not advance the applied index, so they may be replayed after a restart.
+     */
+    public interface AdminHandler {
+        /** Handles {@link RaftCommand.UpdateRegion}. Must be idempotent and durable on return. */
+        void updateRegion(Bytes descriptor);
+
+        /**
+         * Handles {@link RaftCommand.ComputeHash}. During the call, storage reflects exactly the
+         * entries before {@code index}.
+         */
+        void computeHash(long checkId, long index);
+    }
+
+    private static final ApplyResult DONE = new ApplyResult.Done();
+
+    private final ReplicaStorage storage;
+    private final RegionId region;
+    private final KeyRange range;
+    private final SessionStore sessions;
+    private final @Nullable ApplyObserver observer;
+
+    /**
+     * Creates the state machine of a replica. A region must have only one at a time.
+     *
+     * @param observer null to collect no changes
+     */
+    public KvStateMachine(
+            ReplicaStorage storage,
+            RegionId region,
+            KeyRange range,
+            @Nullable ApplyObserver observer) {
+        this.storage = storage;
+        this.region = region;
+        this.range = range;
+        this.sessions = new SessionStore(storage, region);
+        this.observer = observer;
+    }
+
+    public RegionId region() {
+        return region;
+    }
+
+    public KeyRange range() {
+        return range;
+    }
+
+    /** Returns the region's client sessions. */
+    public SessionStore sessions() {
+        return sessions;
+    }
+
+    /**
+     * Starts a batch that applies commands one at a time.
+     *
+     * @throws NotWritableException if an earlier write to storage failed
+     */
+    public ApplyBatch newBatch() {
+        return new ApplyBatch(storage.newBatch(region), region, range, sessions, observer);
+    }
+
+    /**
+     * Applies entries and commits their effects.
+     *
+     * @param entries in log order, all above the region's applied index
+     * @return one result per entry
+     * @throws StorageException if the storage engine failed; the replica must then stop
+     */
+    public List<ApplyResult> apply(List<CommittedEntry> entries, AdminHandler admin) {
+        List<ApplyResult> results = new ArrayList<>(entries.size());
+        ConflictValueBudget budget = new ConflictValueBudget();
+        Iterator<CommittedEntry> remaining = entries.iterator();
+        while (remaining.hasNext()) {
+            applyBatch(remaining, admin, budget, results);
+        }
+        return results;
+    }
+
+    /** Applies entries in one batch. A checksum entry ends it, since it reads committed data. */
+    private void applyBatch(
+            Iterator<CommittedEntry> entries,
+            AdminHandler admin,
+            ConflictValueBudget budget,
+            List<ApplyResult> results) {
+        try (ApplyBatch batch = newBatch()) {
+            while (entries.hasNext()) {
+                CommittedEntry entry = entries.next();
+                switch (entry.command()) {
+                    case RaftCommand.ClientCommand command ->
+                            results.add(
+                                    applyCommand(batch.beginEntry(entry.index()), command, budget));
+                    case RaftCommand.Batch(var parts) -> {
+                        batch.beginEntry(entry.index()).prefetch(parts);
+                        List<ApplyResult> partResults = new ArrayList<>(parts.size());
+                        for (RaftCommand.ClientCommand part : parts) {
+                            partResults.add(applyCommand(batch, part, budget));
+                        }
+                        results.add(new ApplyResult.Batch(partResults));
+                    }
+                    case RaftCommand.ExpireSessions(long beforeMillis) -> {
+                        batch.beginEntry(entry.index()).expireSessions(beforeMillis);
+                        results.add(DONE);
+                    }
+                    case RaftCommand.UpdateRegion(Bytes descriptor) -> {
+                        admin.updateRegion(descriptor);
+                        results.add(DONE);
+                    }
+                    case RaftCommand.ComputeHash(long checkId) -> {
+                        batch.commit();
+                        admin.computeHash(checkId, entry.index());
+                        results.add(DONE);
+                        return;
+                    }
+                }
+            }
+            batch.commit();
+        }
+    }
+
+    private static ApplyResult applyCommand(
+            ApplyBatch batch, RaftCommand.ClientCommand command, ConflictValueBudget budget) {
+        try {
+            DedupResult outcome =
+                    switch (command) {
+                        case RaftCommand.Write(Command write) ->
+                                new DedupResult.Applied(batch.apply(write));
+                        case RaftCommand.IdempotentWrite(var id, long nowMillis, Command write) ->
+                                batch.apply(id, nowMillis, write);
+                        case RaftCommand.ResolveWrite(var id, long nowMillis) ->
+                                batch.resolve(id, nowMillis);
+                    };
+            return new ApplyResult.Completed(budget.limit(outcome));
+        } catch (IllegalArgumentException e) {
+            return new ApplyResult.Rejected(String.valueOf(e.getMessage()));
+        }
+    }
+}

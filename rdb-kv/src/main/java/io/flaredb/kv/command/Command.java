@@ -1,0 +1,79 @@
+package io.flaredb.kv.command;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.cas.CasStep;
+import java.util.List;
+
+/**
+ * A client's write to one region. Its result is determined when it is applied, in log order.
+ *
+ * <p>Raw and CAS commands use separate key spaces, so a raw write never affects a version. All
+ * versions are unsigned, and version 0 means that the key is absent.
+ *
+ * <p>To add a command, add a record here, its encoding in {@code CommandCodec} and its execution in
+ * {@code CommandExecutor}.
+ */
+public sealed interface Command {
+    /** Writes a raw key. The result is {@link CommandResult.Written}. */
+    record RawPut(Bytes key, Bytes value) implements Command {}
+
+    /** Deletes a raw key if it exists. The result is {@link CommandResult.Written}. */
+    record RawDelete(Bytes key) implements Command {}
+
+    /**
+     * Writes raw keys atomically. If a key occurs twice, its last value wins. The result is {@link
+     * CommandResult.Written}.
+     */
+    record RawPutAll(List<RawEntry> entries) implements Command {
+        public RawPutAll {
+            entries = List.copyOf(entries);
+        }
+    }
+
+    /**
+     * Deletes all raw keys in a range atomically. The result is {@link CommandResult.Written}.
+     *
+     * @param range must lie within the region
+     */
+    record RawDeleteRange(KeyRange range) implements Command {}
+
+    /**
+     * Writes a CAS key regardless of its version. The result is {@link CommandResult.Swapped} with
+     * the new version.
+     */
+    record CasPut(Bytes key, Bytes value) implements Command {}
+
+    /**
+     * Writes a CAS key if it has the expected version. The result is {@link CommandResult.Swapped}
+     * with the new version, or {@link CommandResult.Conflict}.
+     */
+    record CompareAndSwap(Bytes key, long expectedVersion, Bytes value) implements Command {}
+
+    /**
+     * Deletes a CAS key if it has the expected version. The result is {@link CommandResult.Swapped}
+     * with version 0, or {@link CommandResult.Conflict}.
+     */
+    record CompareAndDelete(Bytes key, long expectedVersion) implements Command {}
+
+    /**
+     * Executes all steps if every key has its expected version, and none otherwise. The result is
+     * {@link CommandResult.BatchSwapped} or {@link CommandResult.BatchConflict}.
+     *
+     * @param steps must have distinct keys
+     */
+    record CasBatch(List<CasStep> steps) implements Command {
+        public CasBatch {
+            steps = List.copyOf(steps);
+        }
+    }
+
+    /**
+     * Deletes all CAS keys in a range atomically; their versions are never reused. The result is
+     * {@link CommandResult.Written}.
+     *
+     * @param range must lie within the region
+     */
+    record CasDeleteRange(KeyRange range) implements Command {}
+}

@@ -1,0 +1,60 @@
+package io.flaredb.kv.command;
+
+import io.flaredb.bytes.Bytes;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The result of a {@link Command}. It is final only after the batch that applied the command has
+ * been committed. All versions are unsigned, and version 0 means that the key is absent.
+ */
+public sealed interface CommandResult {
+    /** An unconditional write that returns no version was executed. */
+    record Written() implements CommandResult {}
+
+    /**
+     * A CAS key was written or deleted.
+     *
+     * @param version the key's new version
+     */
+    record Swapped(long version) implements CommandResult {}
+
+    /**
+     * The key did not have the expected version. Nothing changed.
+     *
+     * @param currentValue null if the key is absent or the value was omitted
+     */
+    record Conflict(long currentVersion, @Nullable Bytes currentValue) implements CommandResult {
+        /** Returns this conflict with its value omitted. */
+        public Conflict withoutValue() {
+            return new Conflict(currentVersion, null);
+        }
+
+        /** Returns whether the key exists but its value was omitted. */
+        public boolean lacksValue() {
+            return currentVersion != 0 && currentValue == null;
+        }
+    }
+
+    /**
+     * Every key had its expected version, and all steps were executed.
+     *
+     * @param versions the new version of each step's key
+     */
+    record BatchSwapped(List<Long> versions) implements CommandResult {
+        public BatchSwapped {
+            versions = List.copyOf(versions);
+        }
+    }
+
+    /**
+     * At least one key did not have its expected version. Nothing changed.
+     *
+     * @param versions the current version of each step's key
+     */
+    record BatchConflict(List<Long> versions) implements CommandResult {
+        public BatchConflict {
+            versions = List.copyOf(versions);
+        }
+    }
+}

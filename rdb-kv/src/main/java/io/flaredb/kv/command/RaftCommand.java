@@ -1,0 +1,59 @@
+package io.flaredb.kv.command;
+
+import io.flaredb.bytes.Bytes;
+import java.util.List;
+
+/**
+ * The content of one entry in a region's Raft log. It is immutable, so the leader can apply the
+ * object that it proposed without decoding it.
+ */
+public sealed interface RaftCommand {
+    /** A command that results from one client request. Only these may share a log entry. */
+    sealed interface ClientCommand extends RaftCommand {}
+
+    /** A write without a request ID. It is not deduplicated. */
+    record Write(Command command) implements ClientCommand {}
+
+    /**
+     * A write that executes at most once, however often it is retried.
+     *
+     * @param nowMillis the proposing leader's wall-clock time
+     */
+    record IdempotentWrite(ClientRequestId id, long nowMillis, Command command)
+            implements ClientCommand {}
+
+    /**
+     * Looks up the result of an idempotent write. If the write has not executed, fences it so that
+     * it never will.
+     *
+     * @param nowMillis the proposing leader's wall-clock time
+     */
+    record ResolveWrite(ClientRequestId id, long nowMillis) implements ClientCommand {}
+
+    /**
+     * Independent client commands that share one log entry and are applied in order.
+     *
+     * @param parts between 1 and {@link #MAX_PARTS} commands
+     */
+    record Batch(List<ClientCommand> parts) implements RaftCommand {
+        /** The maximum number of commands in one entry. Stored session positions depend on it. */
+        public static final int MAX_PARTS = 1_024;
+
+        public Batch {
+            parts = List.copyOf(parts);
+        }
+    }
+
+    /** Expires the sessions that were last active before {@code beforeMillis}. */
+    record ExpireSessions(long beforeMillis) implements RaftCommand {}
+
+    /**
+     * Commits the region's metadata after a configuration change.
+     *
+     * @param descriptor the serialized region, which is opaque to the state machine
+     */
+    record UpdateRegion(Bytes descriptor) implements RaftCommand {}
+
+    /** Makes every replica compute a checksum of the region at this log index. */
+    record ComputeHash(long checkId) implements RaftCommand {}
+}

@@ -1,0 +1,151 @@
+package io.flaredb.kv.command;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.storage.DataCorruptionException;
+import java.nio.BufferUnderflowException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Encodes and decodes the entries of a region's Raft log. All numbers are big-endian.
+ *
+ * <pre>
+ * write             a command, see CommandCodec (tags 1 to 5, 8 and 13 to 15)
+ * update region     [u8 6][descriptor]
+ * compute hash      [u8 7][u64 check id]
+ * idempotent write  [u8 9][request id][u64 now ms][command]
+ * resolve write     [u8 10][request id][u64 now ms]
+ * expire sessions   [u8 11][u64 before ms]
+ * batch             [u8 12][u32 count] count x [u32 size][write, idempotent write or resolve write]
+ *
+ * request id        [u64 client id][u64 session start ms][u64 sequence][u64 lowest in flight]
+ * </pre>
+ *
+ * <p>Log entries outlive upgrades. Never change the layout of a tag; assign a new tag instead. This
+ * class and {@link CommandCodec} share one tag space.
+ */
+public final class RaftCommandCodec {
+    private static final byte UPDATE_REGION = 6;
+    private static final byte COMPUTE_HASH = 7;
+    private static final byte IDEMPOTENT_WRITE = 9;
+    private static final byte RESOLVE_WRITE = 10;
+    private static final byte EXPIRE_SESSIONS = 11;
+    private static final byte BATCH = 12;
+
+    /** The tag, the request ID and the time. */
+    private static final int SESSION_HEADER_BYTES = 1 + 4 * Long.BYTES + Long.BYTES;
+
+    private RaftCommandCodec() {}
+
+    /**
+     * Encodes a log entry.
+     *
+     * @throws IllegalArgumentException if a key is too long for its length field
+     */
+    public static byte[] encode(RaftCommand entry) {
+        return put(ByteBuffer.allocate(sizeOf(entry)), entry).array();
+    }
+
+    /** Returns the length of the entry's encoding, in bytes. */
+    public static int sizeOf(RaftCommand entry) {
+        return switch (entry) {
+            case RaftCommand.Write(Command command) -> CommandCodec.sizeOf(command);
+            case RaftCommand.IdempotentWrite(_, _, Command command) ->
+                    SESSION_HEADER_BYTES + CommandCodec.sizeOf(command);
+            case RaftCommand.ResolveWrite _ -> SESSION_HEADER_BYTES;
+            case RaftCommand.Batch(var parts) -> {
+                int size = 1 + Integer.BYTES;
+                for (RaftCommand.ClientCommand part : parts) {
+                    size += Integer.BYTES + sizeOf(part);
+                }
+                yield size;
+            }
+            case RaftCommand.ExpireSessions _, RaftCommand.ComputeHash _ -> 1 + Long.BYTES;
+            case RaftCommand.UpdateRegion(Bytes descriptor) -> 1 + descriptor.size();
+        };
+    }
+
+    private static ByteBuffer put(ByteBuffer out, RaftCommand entry) {
+        return switch (entry) {
+            case RaftCommand.Write(Command command) -> CommandCodec.put(out, command);
+            case RaftCommand.IdempotentWrite(var id, long nowMillis, Command command) ->
+                    CommandCodec.put(
+                            putId(out.put(IDEMPOTENT_WRITE), id).putLong(nowMillis), command);
+            case RaftCommand.ResolveWrite(var id, long nowMillis) ->
+                    putId(out.put(RESOLVE_WRITE), id).putLong(nowMillis);
+            case RaftCommand.Batch(var parts) -> {
+                out.put(BATCH).putInt(parts.size());
+                parts.forEach(part -> put(out.putInt(sizeOf(part)), part));
+                yield out;
+            }
+            case RaftCommand.ExpireSessions(long beforeMillis) ->
+                    out.put(EXPIRE_SESSIONS).putLong(beforeMillis);
+            case RaftCommand.UpdateRegion(Bytes descriptor) ->
+                    out.put(UPDATE_REGION).put(descriptor.unsafeArray());
+            case RaftCommand.ComputeHash(long checkId) -> out.put(COMPUTE_HASH).putLong(checkId);
+        };
+    }
+
+    private static ByteBuffer putId(ByteBuffer out, ClientRequestId id) {
+        return out.putLong(id.clientId())
+                .putLong(id.sessionStartMillis())
+                .putLong(id.sequence())
+                .putLong(id.lowestInFlight());
+    }
+
+    /**
+     * Decodes a log entry.
+     *
+     * @throws DataCorruptionException if the bytes are not a valid entry
+     */
+    public static RaftCommand decode(byte[] bytes) {
+        try {
+            return decode(ByteBuffer.wrap(bytes));
+        } catch (BufferUnderflowException | IllegalArgumentException e) {
+            throw new DataCorruptionException("a Raft log entry is truncated or corrupt", e);
+        }
+    }
+
+    private static RaftCommand decode(ByteBuffer in) {
+        byte tag = in.get();
+        return switch (tag) {
+            case UPDATE_REGION -> new RaftCommand.UpdateRegion(CommandCodec.getRest(in));
+            case COMPUTE_HASH -> new RaftCommand.ComputeHash(in.getLong());
+            case IDEMPOTENT_WRITE ->
+                    new RaftCommand.IdempotentWrite(
+                            getId(in), in.getLong(), CommandCodec.get(in.get(), in));
+            case RESOLVE_WRITE -> new RaftCommand.ResolveWrite(getId(in), in.getLong());
+            case EXPIRE_SESSIONS -> new RaftCommand.ExpireSessions(in.getLong());
+            case BATCH -> getBatch(in);
+            default -> new RaftCommand.Write(CommandCodec.get(tag, in));
+        };
+    }
+
+    private static RaftCommand getBatch(ByteBuffer in) {
+        int count = in.getInt();
+        if (count < 1 || count > RaftCommand.Batch.MAX_PARTS) {
+            throw new BufferUnderflowException();
+        }
+        List<RaftCommand.ClientCommand> parts = new ArrayList<>(count);
+        for (int i = 0; i < count; i++) {
+            int size = in.getInt();
+            if (size < 1 || size > in.remaining()) {
+                throw new BufferUnderflowException();
+            }
+            ByteBuffer encoded = in.slice(in.position(), size);
+            in.position(in.position() + size);
+            if (!(decode(encoded) instanceof RaftCommand.ClientCommand part)) {
+                throw new DataCorruptionException(
+                        "a batch in the Raft log contains an entry that is not a client command",
+                        null);
+            }
+            parts.add(part);
+        }
+        return new RaftCommand.Batch(parts);
+    }
+
+    private static ClientRequestId getId(ByteBuffer in) {
+        return new ClientRequestId(in.getLong(), in.getLong(), in.getLong(), in.getLong());
+    }
+}

@@ -1,0 +1,169 @@
+package io.flaredb.kv.session;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.storage.mutation.RangeDeletion;
+import io.flaredb.storage.mutation.WriteSet;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Deduplicates the writes of one apply batch and tracks the resulting changes to the region's
+ * {@link SessionTable}, so that they are committed atomically with the writes.
+ *
+ * <p>The table is updated immediately. The delta only marks result blocks as dirty and writes each
+ * one once, at the end of the batch. Confined to the apply thread.
+ */
+public final class SessionDelta {
+    private final RegionId region;
+    private final SessionTable table;
+    private final Map<SessionState, DirtyBlocks> touched = new LinkedHashMap<>();
+    private final List<SessionId> expired = new ArrayList<>();
+    private @Nullable DirtyBlocks latest; // consecutive writes usually belong to one session
+
+    private static final class DirtyBlocks {
+        private final SessionState session;
+        private final Set<Long> numbers = new HashSet<>();
+        private long last = -1;
+
+        DirtyBlocks(SessionState session) {
+            this.session = session;
+        }
+
+        void add(long block) {
+            if (block != last) { // sequence numbers usually ascend
+                last = block;
+                numbers.add(block);
+            }
+        }
+    }
+
+    SessionDelta(RegionId region, SessionTable table) {
+        this.region = region;
+        this.table = table;
+    }
+
+    /**
+     * Executes a write unless its request ID is already known. If {@code write} throws, no result
+     * is recorded.
+     *
+     * @param position increases with every session command in the log; orders sessions for eviction
+     * @param nowMillis the time recorded in the log entry; it may move in either direction
+     * @return never {@link DedupResult.Fenced}
+     */
+    public DedupResult execute(
+            ClientRequestId id, long position, long nowMillis, Supplier<CommandResult> write) {
+        table.tick(nowMillis);
+        DedupResult known = table.find(id);
+        if (known == null) {
+            CommandResult result = write.get();
+            table.remember(id, position, ResultCodec.encode(result), this);
+            return new DedupResult.Applied(result);
+        }
+        table.touch(id, position, this);
+        return known instanceof DedupResult.Fenced ? table.expired() : known;
+    }
+
+    /**
+     * Returns the outcome of a write, and fences the write if it has not been executed. The
+     * parameters are those of {@link #execute}.
+     *
+     * @return never {@link DedupResult.Applied}
+     */
+    public DedupResult resolve(ClientRequestId id, long position, long nowMillis) {
+        table.tick(nowMillis);
+        DedupResult known = table.find(id);
+        if (known == null) {
+            table.remember(id, position, ResultCodec.fenced(), this);
+            return new DedupResult.Fenced();
+        }
+        table.touch(id, position, this);
+        return known;
+    }
+
+    /** Expires the sessions that were last active before {@code beforeMillis}. */
+    public void expireIdle(long beforeMillis) {
+        table.expireIdle(beforeMillis, this);
+    }
+
+    /** Publishes the table's idle time to other threads. Call it after the batch is committed. */
+    public void committed() {
+        table.noteIdle();
+    }
+
+    void remembered(SessionState session, long sequence) {
+        dirtyBlocks(session).add(ResultBlock.of(sequence));
+    }
+
+    void touched(SessionState session) {
+        dirtyBlocks(session);
+    }
+
+    void dropped(SessionState session) {
+        touched.remove(session);
+        latest = null;
+        expired.add(session.id());
+    }
+
+    private DirtyBlocks dirtyBlocks(SessionState session) {
+        DirtyBlocks blocks = latest;
+        if (blocks == null || blocks.session != session) {
+            blocks = touched.computeIfAbsent(session, DirtyBlocks::new);
+            latest = blocks;
+        }
+        return blocks;
+    }
+
+    /** Returns the changes to the stored sessions, in the layout of {@link SessionKeys}. */
+    public WriteSet toWriteSet() {
+        WriteSet writes = new WriteSet();
+        touched.forEach((session, dirty) -> {
+            for (long number : dirty.numbers) {
+                ResultBlock block = session.block(number);
+                // A block that left the window in this batch may share its key with a newer one.
+                if (block != null) {
+                    writes.add(
+                            mutation(
+                                    SessionKeys.block(region, session.id(), number),
+                                    block.encode()));
+                }
+            }
+            writes.add(
+                    mutation(
+                            SessionKeys.session(region, session.id()),
+                            ByteBuffer.allocate(3 * Long.BYTES)
+                                    .putLong(session.lowest())
+                                    .putLong(session.lastActiveMillis())
+                                    .putLong(session.lastPlace())
+                                    .array()));
+        });
+        for (SessionId session : expired) { // an expired session can never be recreated
+            writes.add(mutation(SessionKeys.session(region, session), null));
+            writes.add(
+                    new RangeDeletion(ColumnFamily.REQUESTS, SessionKeys.blocks(region, session)));
+        }
+        writes.add(
+                mutation(
+                        SessionKeys.clock(region),
+                        ByteBuffer.allocate(2 * Long.BYTES)
+                                .putLong(table.clockMillis())
+                                .putLong(table.retainedFromMillis())
+                                .array()));
+        return writes;
+    }
+
+    private static Mutation mutation(byte[] key, byte @Nullable [] value) {
+        return new Mutation(ColumnFamily.REQUESTS, Bytes.wrap(key), value);
+    }
+}

@@ -1,0 +1,65 @@
+package io.flaredb.kv;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.Comparator;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+
+/** Copies an open data directory, which yields the state that a crash would leave on disk. */
+public final class CrashImage {
+    private CrashImage() {}
+
+    /** Replaces {@code to} with a copy, and retries if RocksDB changed its files meanwhile. */
+    public static void make(Path from, Path to) {
+        try {
+            Map<Path, Long> before;
+            do {
+                delete(to);
+                before = sizes(from);
+                for (Path file : before.keySet()) {
+                    copyIfThere(file, to.resolve(from.relativize(file)));
+                }
+            } while (!sizes(from).equals(before));
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private static void copyIfThere(Path from, Path to) throws IOException {
+        try {
+            Files.copy(from, to);
+        } catch (NoSuchFileException e) {
+            // The file was deleted concurrently; the caller detects this and retries.
+        }
+    }
+
+    private static Map<Path, Long> sizes(Path folder) throws IOException {
+        Map<Path, Long> sizes = new TreeMap<>(); // a directory sorts before its files
+        try (Stream<Path> files = Files.walk(folder)) {
+            for (Path file : files.toList()) {
+                sizes.put(file, Files.isRegularFile(file) ? Files.size(file) : 0);
+            }
+        } catch (UncheckedIOException | NoSuchFileException e) {
+            return sizes(folder); // a file was deleted during the walk
+        }
+        return sizes;
+    }
+
+    public static void delete(Path folder) {
+        if (!Files.exists(folder)) {
+            return;
+        }
+        try (Stream<Path> files = Files.walk(folder)) {
+            for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
+                Files.delete(file);
+            }
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+}

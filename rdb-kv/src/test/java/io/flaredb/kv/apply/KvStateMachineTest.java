@@ -1,0 +1,194 @@
+package io.flaredb.kv.apply;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.StateMachineFixture;
+import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.session.DedupResult;
+import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.cas.CasEntry;
+import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.CasValue;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+final class KvStateMachineTest extends StateMachineFixture {
+    private static final KeyRange RANGE = new KeyRange(Bytes.utf8("a"), Bytes.utf8("m"));
+    private static final Bytes A = Bytes.utf8("a");
+    private static final Bytes B = Bytes.utf8("b");
+    private static final Bytes VALUE = Bytes.utf8("v");
+    private static final KvChange.Space RAW = KvChange.Space.RAW;
+    private static final KvChange.Space CAS = KvChange.Space.CAS;
+
+    private final RecordingAdmin admin = new RecordingAdmin();
+    private final List<KvChange> changes = new ArrayList<>();
+    private KvStateMachine machine;
+    private long index;
+
+    @BeforeEach
+    void createMachine() {
+        machine =
+                new KvStateMachine(
+                        engine.replicas(),
+                        REGION,
+                        RANGE,
+                        applied -> {
+                            assertThat(engine.appliedIndex(REGION))
+                                    .isGreaterThanOrEqualTo(applied.getLast().logIndex());
+                            changes.addAll(applied);
+                        });
+    }
+
+    private List<ApplyResult> run(RaftCommand... entries) {
+        return machine.apply(
+                Stream.of(entries)
+                        .map(entry -> new KvStateMachine.CommittedEntry(++index, entry))
+                        .toList(),
+                admin);
+    }
+
+    private static RaftCommand.ClientCommand write(Command command) {
+        return new RaftCommand.Write(command);
+    }
+
+    private static RaftCommand.ClientCommand idempotent(long sequence, Command command) {
+        return new RaftCommand.IdempotentWrite(
+                new ClientRequestId(1, 1_000, sequence, 1), 1_000, command);
+    }
+
+    @Test
+    void reportsEveryChangeInLogOrder() {
+        run(
+                write(new Command.RawPut(A, VALUE)),
+                new RaftCommand.Batch(
+                        List.of(
+                                write(new Command.CompareAndSwap(A, 0, VALUE)),
+                                write(new Command.CasPut(A, B)),
+                                write(new Command.RawDelete(A)))),
+                write(new Command.RawPutAll(List.of(new RawEntry(B, VALUE), new RawEntry(A, B)))),
+                write(
+                        new Command.CasBatch(
+                                List.of(
+                                        new CasStep.Delete(A, 2),
+                                        new CasStep.Check(Bytes.utf8("c"), 0),
+                                        new CasStep.Swap(B, 0, VALUE)))),
+                write(new Command.CompareAndDelete(B, 1)),
+                write(new Command.RawDeleteRange(RANGE)),
+                write(new Command.CasDeleteRange(RANGE)));
+
+        assertThat(changes)
+                .containsExactly(
+                        new KvChange.Put(REGION, 1, RAW, A, 0, VALUE),
+                        new KvChange.Put(REGION, 2, CAS, A, 1, VALUE),
+                        new KvChange.Put(REGION, 2, CAS, A, 2, B),
+                        new KvChange.Delete(REGION, 2, RAW, A, 0),
+                        new KvChange.Put(REGION, 3, RAW, B, 0, VALUE),
+                        new KvChange.Put(REGION, 3, RAW, A, 0, B),
+                        new KvChange.Delete(REGION, 4, CAS, A, 2),
+                        new KvChange.Put(REGION, 4, CAS, B, 1, VALUE),
+                        new KvChange.Delete(REGION, 5, CAS, B, 1),
+                        new KvChange.DeleteRange(REGION, 6, RAW, RANGE),
+                        new KvChange.DeleteRange(REGION, 7, CAS, RANGE));
+    }
+
+    @Test
+    void reportsNothingForDuplicatesConflictsAndRejectedWrites() {
+        run(idempotent(1, new Command.CasPut(A, VALUE)));
+        changes.clear();
+
+        run(
+                idempotent(1, new Command.CasPut(A, VALUE)),
+                write(new Command.CompareAndSwap(A, 9, VALUE)),
+                write(new Command.CompareAndDelete(A, 9)),
+                write(new Command.CompareAndDelete(B, 0)),
+                write(
+                        new Command.CasBatch(
+                                List.of(new CasStep.Swap(B, 0, VALUE), new CasStep.Check(A, 9)))),
+                write(
+                        new Command.RawPutAll(
+                                List.of(
+                                        new RawEntry(A, VALUE),
+                                        new RawEntry(Bytes.EMPTY, VALUE)))));
+
+        assertThat(changes).isEmpty();
+    }
+
+    @Test
+    void reportsNothingForABatchThatIsNotCommitted() {
+        try (ApplyBatch batch = machine.newBatch()) {
+            batch.beginEntry(1).apply(new Command.RawPut(A, VALUE));
+        }
+
+        assertThat(changes).isEmpty();
+    }
+
+    @Test
+    void ordersARangeDeletionWithinOneLogEntry() {
+        run(
+                new RaftCommand.Batch(
+                        List.of(
+                                write(new Command.RawPut(A, VALUE)),
+                                write(new Command.CasPut(A, VALUE)),
+                                write(new Command.RawDeleteRange(RANGE)),
+                                write(new Command.CasDeleteRange(RANGE)),
+                                write(new Command.RawPut(B, VALUE)),
+                                write(new Command.CompareAndSwap(B, 0, VALUE)))));
+
+        assertThat(engine.scan(RANGE, 10, 1_000).entries()).containsExactly(new RawEntry(B, VALUE));
+        assertThat(engine.scanVersioned(RANGE, 10, 1_000).entries())
+                .containsExactly(new CasEntry(B, 2, VALUE));
+    }
+
+    @Test
+    void retriedRangeDeletionDoesNotDeleteLaterWrites() {
+        run(
+                idempotent(1, new Command.RawDeleteRange(RANGE)),
+                idempotent(2, new Command.CasDeleteRange(RANGE)));
+        run(write(new Command.RawPut(A, VALUE)), write(new Command.CasPut(A, VALUE)));
+        reopen();
+        createMachine();
+
+        List<ApplyResult> results =
+                run(
+                        idempotent(1, new Command.RawDeleteRange(RANGE)),
+                        idempotent(2, new Command.CasDeleteRange(RANGE)));
+
+        assertThat(results)
+                .containsOnly(
+                        new ApplyResult.Completed(
+                                new DedupResult.Duplicate(new CommandResult.Written())));
+        assertThat(engine.get(A)).isEqualTo(VALUE);
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(1, VALUE));
+    }
+
+    @Test
+    void rejectsARangeDeletionThatExtendsBeyondTheRegion() {
+        run(write(new Command.RawPut(A, VALUE)), write(new Command.CasPut(A, VALUE)));
+
+        List<ApplyResult> results =
+                run(
+                        write(new Command.RawDeleteRange(new KeyRange(A, Bytes.EMPTY))),
+                        write(new Command.CasDeleteRange(new KeyRange(Bytes.EMPTY, B))));
+
+        assertThat(results).hasOnlyElementsOfType(ApplyResult.Rejected.class);
+        assertThat(engine.get(A)).isEqualTo(VALUE);
+        assertThat(engine.getVersioned(A)).isNotNull();
+    }
+
+    @Test
+    void passesAdministrativeEntriesToTheHandler() {
+        List<ApplyResult> results =
+                run(new RaftCommand.UpdateRegion(Bytes.utf8("r")), new RaftCommand.ComputeHash(9));
+
+        assertThat(results).containsExactly(new ApplyResult.Done(), new ApplyResult.Done());
+        assertThat(admin.calls).containsExactly("updateRegion r", "computeHash 9 at 2");
+    }
+}

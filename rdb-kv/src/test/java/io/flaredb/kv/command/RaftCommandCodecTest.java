@@ -1,0 +1,153 @@
+package io.flaredb.kv.command;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.cas.CasStep;
+import java.util.Arrays;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+class RaftCommandCodecTest {
+    private static final Bytes KEY = Bytes.utf8("key");
+    private static final Bytes LONGEST_KEY = Bytes.wrap(new byte[SizeLimits.MAX_KEY_BYTES]);
+
+    static Stream<RaftCommand> entries() {
+        return Stream.of(
+                new RaftCommand.Write(new Command.RawPut(KEY, Bytes.utf8("value"))),
+                new RaftCommand.Write(new Command.RawPut(LONGEST_KEY, Bytes.EMPTY)),
+                new RaftCommand.Write(new Command.RawDelete(KEY)),
+                new RaftCommand.Write(
+                        new Command.RawPutAll(
+                                List.of(
+                                        new RawEntry(KEY, Bytes.EMPTY),
+                                        new RawEntry(LONGEST_KEY, Bytes.utf8("value"))))),
+                new RaftCommand.Write(new Command.RawPutAll(List.of())),
+                new RaftCommand.Write(new Command.RawDeleteRange(KeyRange.ALL)),
+                new RaftCommand.Write(
+                        new Command.RawDeleteRange(new KeyRange(KEY, LONGEST_KEY.next()))),
+                new RaftCommand.Write(new Command.CasDeleteRange(KeyRange.startingWith(KEY))),
+                new RaftCommand.Write(new Command.CasPut(KEY, Bytes.utf8("value"))),
+                new RaftCommand.Write(new Command.CompareAndSwap(KEY, -1, Bytes.utf8("value"))),
+                new RaftCommand.Write(new Command.CompareAndDelete(KEY, Long.MIN_VALUE)),
+                new RaftCommand.Write(
+                        new Command.CasBatch(
+                                List.of(
+                                        new CasStep.Swap(KEY, 7, Bytes.utf8("value")),
+                                        new CasStep.Delete(LONGEST_KEY, -1),
+                                        new CasStep.Check(Bytes.utf8("other"), 0)))),
+                new RaftCommand.IdempotentWrite(
+                        new ClientRequestId(-1, 1_700_000_000_000L, 9, 3),
+                        1_700_000_000_001L,
+                        new Command.CompareAndSwap(KEY, 0, Bytes.EMPTY)),
+                new RaftCommand.ResolveWrite(new ClientRequestId(5, 0, 1, 0), -1),
+                new RaftCommand.Batch(
+                        List.of(
+                                new RaftCommand.Write(new Command.RawPut(KEY, Bytes.utf8("value"))),
+                                new RaftCommand.IdempotentWrite(
+                                        new ClientRequestId(1, 2, 4, 3),
+                                        5,
+                                        new Command.RawDelete(KEY)),
+                                new RaftCommand.ResolveWrite(new ClientRequestId(5, 0, 1, 0), -1))),
+                new RaftCommand.ExpireSessions(1_700_000_000_000L),
+                new RaftCommand.UpdateRegion(Bytes.utf8("region")),
+                new RaftCommand.ComputeHash(-7));
+    }
+
+    @ParameterizedTest
+    @MethodSource("entries")
+    void whatIsDecodedIsWhatWasEncoded(RaftCommand entry) {
+        assertThat(RaftCommandCodec.decode(RaftCommandCodec.encode(entry))).isEqualTo(entry);
+    }
+
+    @Test
+    void aKeyThatWouldBeDecodedAsAnotherIsRefused() {
+        Bytes tooLong = Bytes.wrap(new byte[1 << 16]);
+        assertThatThrownBy(() ->
+                        RaftCommandCodec.encode(
+                                new RaftCommand.Write(new Command.RawPut(tooLong, Bytes.EMPTY))))
+                .isInstanceOf(IllegalArgumentException.class);
+    }
+
+    @Test
+    void theLayoutInTheLogStaysAsItIs() {
+        RaftCommand swap =
+                new RaftCommand.Write(new Command.CompareAndSwap(KEY, 258, Bytes.utf8("value")));
+        assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(swap)))
+                .isEqualTo("0400000000000001020003" + "6b6579" + "76616c7565");
+    }
+
+    @Test
+    void theLayoutOfANumberedWriteStaysAsItIs() {
+        RaftCommand write =
+                new RaftCommand.IdempotentWrite(
+                        new ClientRequestId(1, 2, 4, 3),
+                        5,
+                        new Command.RawPut(KEY, Bytes.utf8("v")));
+        assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(write)))
+                .isEqualTo(
+                        "09"
+                                + "0000000000000001"
+                                + "0000000000000002"
+                                + "0000000000000004"
+                                + "0000000000000003"
+                                + "0000000000000005"
+                                + "0100036b6579"
+                                + "76");
+    }
+
+    @Test
+    void theLayoutOfSeveralStaysAsItIs() {
+        RaftCommand several =
+                new RaftCommand.Batch(
+                        List.of(
+                                new RaftCommand.Write(new Command.RawPut(KEY, Bytes.utf8("v"))),
+                                new RaftCommand.Write(new Command.RawDelete(KEY))));
+        assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(several)))
+                .isEqualTo(
+                        "0c"
+                                + "00000002"
+                                + "00000007"
+                                + "0100036b657976"
+                                + "00000004"
+                                + "026b6579");
+    }
+
+    @Test
+    void onlyRequestsOfClientsShareAnEntry() {
+        String check = "07" + "0000000000000001";
+        byte[] several = HexFormat.of().parseHex("0c" + "00000001" + "00000009" + check);
+        assertThatThrownBy(() -> RaftCommandCodec.decode(several))
+                .isInstanceOf(DataCorruptionException.class);
+    }
+
+    @ParameterizedTest
+    @MethodSource("entries")
+    void anEntryCutShortIsNeverTakenForAnother(RaftCommand entry) {
+        byte[] whole = RaftCommandCodec.encode(entry);
+        for (int length = 0; length < whole.length; length++) {
+            byte[] cut = Arrays.copyOf(whole, length);
+            try {
+                assertThat(RaftCommandCodec.decode(cut)).isNotEqualTo(entry);
+            } catch (DataCorruptionException e) {
+                assertThat(e).hasMessageContaining("truncated");
+            }
+        }
+    }
+
+    @Test
+    void anUnknownKindIsNotSkipped() {
+        assertThatThrownBy(() -> RaftCommandCodec.decode(new byte[] {99}))
+                .isInstanceOf(DataCorruptionException.class)
+                .hasMessageContaining("unknown tag 99");
+    }
+}

@@ -1,0 +1,4 @@
+@NullMarked
+package io.flaredb.kv;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,314 @@
+package io.flaredb.kv.session;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.CrashImage;
+import io.flaredb.kv.StateMachineFixture;
+import io.flaredb.kv.apply.ApplyBatch;
+import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.snapshot.SnapshotFiles;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class IdempotentWritesTest extends StateMachineFixture {
+    private static final KeyRange ALL = new KeyRange(Bytes.EMPTY, Bytes.EMPTY);
+    private static final long CLIENT = 0xfeed;
+    private static final long START = 1_000;
+
+    @TempDir Path otherDir;
+    private long index;
+    private long nowMillis = START;
+
+    private static ClientRequestId id(long sequence, long lowest) {
+        return new ClientRequestId(CLIENT, START, sequence, lowest);
+    }
+
+    private static Command swapping(String key, long expected, String value) {
+        return new Command.CompareAndSwap(Bytes.utf8(key), expected, Bytes.utf8(value));
+    }
+
+    private static Command deleting(String key, long expected) {
+        return new Command.CompareAndDelete(Bytes.utf8(key), expected);
+    }
+
+    private DedupResult apply(ClientRequestId id, Command command) {
+        try (ApplyBatch batch = machine(engine).newBatch()) {
+            DedupResult fate = batch.beginEntry(++index).apply(id, nowMillis, command);
+            batch.commit();
+            return fate;
+        }
+    }
+
+    private DedupResult settle(ClientRequestId id) {
+        try (ApplyBatch batch = machine(engine).newBatch()) {
+            DedupResult fate = batch.beginEntry(++index).resolve(id, nowMillis);
+            batch.commit();
+            return fate;
+        }
+    }
+
+    private void forgetIdle(long beforeMillis) {
+        try (ApplyBatch batch = machine(engine).newBatch()) {
+            batch.beginEntry(++index).expireSessions(beforeMillis);
+            batch.commit();
+        }
+    }
+
+    private void flushAndReopen() {
+        engine.replicas().flush();
+        reopen();
+    }
+
+    private static DedupResult first(long version) {
+        return new DedupResult.Applied(new CommandResult.Swapped(version));
+    }
+
+    private static DedupResult repeat(long version) {
+        return new DedupResult.Duplicate(new CommandResult.Swapped(version));
+    }
+
+    @Test
+    void remembersEachOfAnEntryOfSeveral() {
+        try (ApplyBatch batch = machine(engine).newBatch()) {
+            batch.beginEntry(++index);
+            for (long sequence = 1; sequence <= 3; sequence++) {
+                Command swap = swapping("k", sequence - 1, "a");
+                assertThat(batch.apply(id(sequence, 1), nowMillis, swap))
+                        .isEqualTo(first(sequence));
+            }
+            // Its repeat may have come with it.
+            assertThat(batch.apply(id(2, 1), nowMillis, swapping("k", 1, "a")))
+                    .isEqualTo(repeat(2));
+            batch.commit();
+        }
+        flushAndReopen();
+        for (long sequence = 1; sequence <= 3; sequence++) {
+            assertThat(apply(id(sequence, 1), swapping("k", sequence - 1, "a")))
+                    .isEqualTo(repeat(sequence));
+        }
+    }
+
+    @Test
+    void aRepeatIsAnsweredAsTheFirstTimeAndChangesNothing() {
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(first(1));
+        assertThat(apply(id(2, 1), swapping("k", 1, "b"))).isEqualTo(first(2));
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(repeat(1));
+        assertThat(engine.getVersioned(Bytes.utf8("k")))
+                .isEqualTo(new CasValue(2, Bytes.utf8("b")));
+        assertThat(engine.appliedIndex(REGION)).isEqualTo(3);
+    }
+
+    @Test
+    void aRepeatOfACreateDoesNotComeBackAfterADelete() {
+        apply(id(1, 1), swapping("k", 0, "a"));
+        assertThat(apply(id(2, 1), deleting("k", 1))).isEqualTo(first(0));
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(repeat(1));
+        assertThat(engine.getVersioned(Bytes.utf8("k"))).isNull();
+    }
+
+    @Test
+    void aRepeatWithinOneBatchIsOne() {
+        try (ApplyBatch batch = machine(engine).newBatch()) {
+            assertThat(batch.beginEntry(1).apply(id(1, 1), nowMillis, swapping("k", 0, "a")))
+                    .isEqualTo(first(1));
+            assertThat(batch.beginEntry(2).apply(id(1, 1), nowMillis, swapping("k", 0, "a")))
+                    .isEqualTo(repeat(1));
+            batch.commit();
+        }
+    }
+
+    @Test
+    void aConflictIsRememberedWithoutItsValue() {
+        apply(id(1, 1), swapping("k", 0, "a"));
+        assertThat(apply(id(2, 1), swapping("k", 0, "b")))
+                .isEqualTo(new DedupResult.Applied(conflict(1, "a")));
+        apply(id(3, 1), deleting("k", 1));
+        assertThat(apply(id(2, 1), swapping("k", 0, "b")))
+                .isEqualTo(new DedupResult.Duplicate(new CommandResult.Conflict(1, null)));
+        assertThat(engine.getVersioned(Bytes.utf8("k"))).isNull();
+    }
+
+    @Test
+    void outcomesComeThroughARestartWithTheEffectsTheyBelongTo() {
+        apply(id(1, 1), swapping("k", 0, "a"));
+        apply(id(2, 1), new Command.RawPut(Bytes.utf8("r"), Bytes.utf8("v")));
+        flushAndReopen();
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(repeat(1));
+        assertThat(apply(id(2, 1), new Command.RawPut(Bytes.utf8("r"), Bytes.utf8("v"))))
+                .isEqualTo(new DedupResult.Duplicate(new CommandResult.Written()));
+    }
+
+    @Test
+    void whatACrashTookIsForgottenWithItsEffectAndReplayed() throws IOException {
+        apply(id(1, 1), swapping("k", 0, "a"));
+        engine.replicas().flush();
+        apply(id(2, 1), swapping("k", 1, "b"));
+        CrashImage.make(dir, otherDir);
+        engine.close();
+        engine = StorageEngine.open(otherDir, SMALL);
+        index = engine.appliedIndex(REGION);
+        assertThat(index).isEqualTo(1);
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(repeat(1));
+        assertThat(apply(id(2, 1), swapping("k", 1, "b"))).isEqualTo(first(2));
+    }
+
+    @Test
+    void aBatchThatIsNotCommittedIsNotRemembered() {
+        try (ApplyBatch batch = machine(engine).newBatch()) {
+            batch.beginEntry(1).apply(id(1, 1), nowMillis, swapping("k", 0, "a"));
+        }
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(first(1));
+    }
+
+    @Test
+    void aCommandThatIsRefusedIsNotRemembered() {
+        assertThatThrownBy(() -> apply(id(1, 1), swapping("", 0, "a")))
+                .isInstanceOf(IllegalArgumentException.class);
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(first(1));
+    }
+
+    @Test
+    void whatIsBelowTheLowestInFlightIsForgotten() {
+        apply(id(1, 1), swapping("k", 0, "a"));
+        apply(id(3, 2), swapping("k", 1, "b"));
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isInstanceOf(DedupResult.Expired.class);
+        assertThat(apply(id(2, 2), swapping("k", 2, "c"))).isEqualTo(first(3));
+    }
+
+    @Test
+    void whatIsBelowTheWindowIsForgotten() {
+        apply(id(1, 1), swapping("k", 0, "a"));
+        apply(id(2, 1), swapping("k", 1, "b"));
+        apply(id(1 + SessionTable.WINDOW, 1), swapping("k", 2, "c"));
+        for (int opened = 0; opened < 2; opened++) {
+            assertThat(apply(id(1, 1), swapping("k", 0, "a")))
+                    .isInstanceOf(DedupResult.Expired.class);
+            assertThat(apply(id(2, 1), swapping("k", 1, "b"))).isEqualTo(repeat(2));
+            flushAndReopen();
+        }
+    }
+
+    @Test
+    void anIdleSessionIsForgottenAndNotTakenForANewOne() {
+        apply(id(1, 1), swapping("k", 0, "a"));
+        nowMillis += 500;
+        apply(new ClientRequestId(2, START + 100, 1, 1), swapping("l", 0, "a"));
+        assertThat(machine(engine).sessions().idleSinceMillis()).isEqualTo(START);
+        forgetIdle(START + 1);
+        assertThat(machine(engine).sessions().idleSinceMillis()).isEqualTo(START + 500);
+        apply(id(3, 3), deleting("unrelated", 0));
+        for (int opened = 0; opened < 2; opened++) {
+            assertThat(apply(id(1, 1), swapping("k", 0, "a")))
+                    .isEqualTo(new DedupResult.Expired(START + 1));
+            assertThat(apply(new ClientRequestId(2, START + 100, 1, 1), swapping("l", 0, "a")))
+                    .isEqualTo(repeat(1));
+            flushAndReopen();
+        }
+        assertThat(apply(new ClientRequestId(CLIENT, START + 1, 1, 1), swapping("k", 1, "b")))
+                .isEqualTo(first(2));
+    }
+
+    @Test
+    void ofTooManySessionsTheLongestIdleIsForgotten() {
+        for (long client = 1; client <= SessionTable.MAX_SESSIONS; client++) {
+            apply(new ClientRequestId(client, START + client, 1, 1), deleting("k", 0));
+        }
+        apply(new ClientRequestId(1, START + 1, 1, 1), deleting("k", 0)); // not idle any more
+        apply(new ClientRequestId(-1, START + 20_000, 1, 1), deleting("k", 0));
+        assertThat(apply(new ClientRequestId(2, START + 2, 1, 1), deleting("k", 0)))
+                .isEqualTo(new DedupResult.Expired(START + 3));
+        assertThat(apply(new ClientRequestId(1, START + 1, 1, 1), deleting("k", 0)))
+                .isEqualTo(repeat(0));
+        assertThat(apply(new ClientRequestId(3, START + 3, 1, 1), deleting("k", 0)))
+                .isEqualTo(repeat(0));
+    }
+
+    @Test
+    void aSettledWriteNeverHappens() {
+        assertThat(settle(id(1, 1))).isEqualTo(new DedupResult.Fenced());
+        for (int opened = 0; opened < 2; opened++) {
+            assertThat(apply(id(1, 1), swapping("k", 0, "a")))
+                    .isInstanceOf(DedupResult.Expired.class);
+            assertThat(settle(id(1, 1))).isEqualTo(new DedupResult.Fenced());
+            flushAndReopen();
+        }
+        assertThat(engine.getVersioned(Bytes.utf8("k"))).isNull();
+    }
+
+    @Test
+    void aWriteThatHasHappenedIsSettledByItsOutcome() {
+        apply(id(1, 1), swapping("k", 0, "a"));
+        assertThat(settle(id(1, 1))).isEqualTo(repeat(1));
+    }
+
+    @Test
+    void aReplicaMadeFromTablesRemembersTheSame() {
+        apply(id(1, 1), swapping("k", 0, "a"));
+        apply(id(2, 2), swapping("k", 1, "b"));
+        nowMillis = START + 77;
+        apply(new ClientRequestId(9, START + 9, 4, 3), swapping("k", 0, "x"));
+        forgetIdle(START - 1);
+        try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
+            try (ApplyBatch batch = machine(other).newBatch()) {
+                batch.beginEntry(1).apply(id(1, 1), 5, deleting("old", 0));
+                batch.commit();
+            }
+            Path folder = engine.replicas().staging("out");
+            SnapshotFiles tables = engine.replicas().export(REGION, ALL, folder, () -> false);
+            other.replicas().install(REGION, ALL, tables, 0, new byte[] {1}, () -> {});
+            assertThat(checksum(other)).isEqualTo(checksum(engine));
+            try (ApplyBatch batch = machine(other).newBatch()) {
+                assertThat(batch.beginEntry(9).apply(id(2, 2), nowMillis, swapping("k", 1, "b")))
+                        .isEqualTo(repeat(2));
+                assertThat(batch.beginEntry(10).apply(id(1, 1), nowMillis, swapping("k", 0, "a")))
+                        .isInstanceOf(DedupResult.Expired.class);
+                batch.commit();
+            }
+            assertThat(checksum(other)).isNotEqualTo(checksum(engine));
+        }
+    }
+
+    @Test
+    void aBatchSwapsDeletesAndChecksAllOrNothing() {
+        swap("a", 0, "1");
+        swap("b", 0, "1");
+        CasStep change = new CasStep.Swap(Bytes.utf8("a"), 1, Bytes.utf8("2"));
+        CasStep drop = new CasStep.Delete(Bytes.utf8("b"), 1);
+        CasStep absent = new CasStep.Check(Bytes.utf8("c"), 0);
+        CasStep fails = new CasStep.Check(Bytes.utf8("d"), 5);
+        index = engine.appliedIndex(REGION);
+
+        assertThat(apply(id(1, 1), new Command.CasBatch(List.of(change, drop, absent, fails))))
+                .isEqualTo(
+                        new DedupResult.Applied(
+                                new CommandResult.BatchConflict(List.of(1L, 1L, 0L, 0L))));
+        assertThat(engine.getVersioned(Bytes.utf8("b"))).isNotNull();
+        Command batch = new Command.CasBatch(List.of(change, drop, absent));
+        CommandResult done = new CommandResult.BatchSwapped(List.of(2L, 0L, 0L));
+        assertThat(apply(id(2, 1), batch)).isEqualTo(new DedupResult.Applied(done));
+        assertThat(apply(id(2, 1), batch)).isEqualTo(new DedupResult.Duplicate(done));
+        assertThat(engine.getVersioned(Bytes.utf8("a")))
+                .isEqualTo(new CasValue(2, Bytes.utf8("2")));
+        assertThat(engine.getVersioned(Bytes.utf8("b"))).isNull();
+        assertThat(engine.applyState(REGION).versionFloor()).isEqualTo(1);
+    }
+
+    @Test
+    void aBatchWithAKeyTwiceIsRefused() {
+        CasStep check = new CasStep.Check(Bytes.utf8("a"), 0);
+        assertThatThrownBy(() -> apply(id(1, 1), new Command.CasBatch(List.of(check, check))))
+                .isInstanceOf(IllegalArgumentException.class)
+                .hasMessageContaining("twice");
+    }
+}

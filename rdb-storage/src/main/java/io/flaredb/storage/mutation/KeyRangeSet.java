@@ -1,0 +1,59 @@
+package io.flaredb.storage.mutation;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
+import java.util.Arrays;
+import java.util.List;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+
+/** A union of key ranges, stored as disjoint ranges for logarithmic lookup. Not thread-safe. */
+public final class KeyRangeSet {
+    private static final Bytes AFTER_ALL_KEYS = afterAllKeys();
+
+    private final NavigableMap<Bytes, Bytes> endByStart = new TreeMap<>();
+
+    private static Bytes afterAllKeys() {
+        byte[] key = new byte[SizeLimits.MAX_KEY_BYTES + 1];
+        Arrays.fill(key, (byte) 0xff);
+        return Bytes.wrap(key);
+    }
+
+    /** Returns the range's exclusive end. For an unbounded range it is above every valid key. */
+    public static Bytes endOf(KeyRange range) {
+        return range.endExclusive().isEmpty() ? AFTER_ALL_KEYS : range.endExclusive();
+    }
+
+    /** Adds a range, merging it with the ranges that it overlaps or touches. */
+    public void add(KeyRange range) {
+        Bytes start = range.startInclusive();
+        Bytes end = endOf(range);
+        if (start.compareTo(end) >= 0) {
+            return;
+        }
+        var previous = endByStart.floorEntry(start);
+        if (previous != null && previous.getValue().compareTo(start) >= 0) {
+            start = previous.getKey();
+        }
+        NavigableMap<Bytes, Bytes> merged = endByStart.subMap(start, true, end, true);
+        var last = merged.lastEntry();
+        if (last != null && last.getValue().compareTo(end) > 0) {
+            end = last.getValue();
+        }
+        merged.clear();
+        endByStart.put(start, end);
+    }
+
+    public boolean contains(Bytes key) {
+        var candidate = endByStart.floorEntry(key);
+        return candidate != null && key.compareTo(candidate.getValue()) < 0;
+    }
+
+    /** Returns the disjoint ranges in ascending order. */
+    public List<KeyRange> ranges() {
+        return endByStart.entrySet().stream()
+                .map(entry -> new KeyRange(entry.getKey(), entry.getValue()))
+                .toList();
+    }
+}
