@@ -6,6 +6,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The column families of a store's data, and the only declaration of which ones are replicated.
@@ -89,4 +90,13 @@ public enum ColumnFamily {
         return familyName.getBytes(StandardCharsets.UTF_8);
     }
 
-    /** Returns the column family with this {@link #familyName()}, or null if there is none. */}
+    /** Returns the replicated column family with this name, or null if there is none. */
+    public static @Nullable ColumnFamily replicatedNamed(String name) {
+        for (ColumnFamily family : REPLICATED) {
+            if (family.familyName.equals(name)) {
+                return family;
+            }
+        }
+        return null;
+    }
+}

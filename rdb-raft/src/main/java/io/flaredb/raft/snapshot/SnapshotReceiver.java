@@ -266,8 +266,8 @@ final class SnapshotReceiver extends SnapshotCopier
         if (stagingDirectory == null) {
             throw new IOException("a snapshot chunk arrived before the header");
         }
-        ColumnFamily family = ColumnFamily.named(chunk.getColumnFamily());
-        if (family == null || !ColumnFamily.replicated().contains(family)) {
+        ColumnFamily family = ColumnFamily.replicatedNamed(chunk.getColumnFamily());
+        if (family == null) {
             throw new IOException(
                     "a snapshot chunk names column family \""
                             + chunk.getColumnFamily()
@@ -279,7 +279,8 @@ final class SnapshotReceiver extends SnapshotCopier
         if (chunk.getFile() == familyFiles.size()) {
             closeFile();
             Path next =
-                    stagingDirectory.resolve(family.familyName() + "-" + familyFiles.size() + ".table");
+                    stagingDirectory.resolve(
+                            family.familyName() + "-" + familyFiles.size() + ".table");
             familyFiles.add(next);
             file = FileChannel.open(next, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE);
             currentFile = file;

@@ -199,9 +199,12 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                     FetchRegionResponse.newBuilder()
                             .setHeader(
                                     RegionHeader.newBuilder()
-                                            .setAppliedIndex(snapshotFiles.applyState().appliedIndex())
-                                            .setVersionFloor(snapshotFiles.applyState().versionFloor())
-                                            .setHighestVersion(snapshotFiles.applyState().highestVersion())
+                                            .setAppliedIndex(
+                                                    snapshotFiles.applyState().appliedIndex())
+                                            .setVersionFloor(
+                                                    snapshotFiles.applyState().versionFloor())
+                                            .setHighestVersion(
+                                                    snapshotFiles.applyState().highestVersion())
                                             .setSizeBytes(sizeBytes(directory))
                                             .setSnapshot(ByteString.copyFrom(encodedMeta))
                                             .setDescription(

@@ -2,6 +2,7 @@ package io.flaredb.raft.snapshot;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
+
 import com.google.protobuf.ByteString;
 import io.flaredb.proto.raft.FetchRegionResponse;
 import io.flaredb.proto.raft.RegionChunk;
@@ -149,6 +150,7 @@ class SnapshotReceiverTest {
 
     private String content() throws IOException {
         return Files.readString(
-                directory.resolve(ColumnFamily.RAW.familyName() + "-0.table"), StandardCharsets.UTF_8);
+                directory.resolve(ColumnFamily.RAW.familyName() + "-0.table"),
+                StandardCharsets.UTF_8);
     }
 }

@@ -1,6 +1,7 @@
 package io.flaredb.raft.testing;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.raft.Entry;

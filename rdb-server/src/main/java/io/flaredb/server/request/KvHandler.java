@@ -53,7 +53,7 @@ public final class KvHandler {
             Consumer<Throwable> onCorruption) {
         this.operations = new KvOperations(engine, readPool.limits().maxResponseBytes());
         this.reads = new ReadHandler(router, readPool, readConsistency, onCorruption);
-        this.writes = new WriteHandler(engine, router, writeAdmission);
+        this.writes = new WriteHandler(router, writeAdmission);
         this.authorizer = authorizer;
         this.metrics = new RequestMetrics(meterRegistry);
     }

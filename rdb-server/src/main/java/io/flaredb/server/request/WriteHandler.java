@@ -10,7 +10,6 @@ import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
-import io.flaredb.storage.engine.StorageEngine;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
@@ -23,12 +22,10 @@ final class WriteHandler {
     private static final io.flaredb.proto.kv.RequestId NO_ID =
             io.flaredb.proto.kv.RequestId.getDefaultInstance();
 
-    private final StorageEngine engine;
     private final RegionRouter router;
     private final WriteAdmission admission;
 
-    WriteHandler(StorageEngine engine, RegionRouter router, WriteAdmission admission) {
-        this.engine = engine;
+    WriteHandler(RegionRouter router, WriteAdmission admission) {
         this.router = router;
         this.admission = admission;
     }
@@ -90,9 +87,9 @@ final class WriteHandler {
         });
     }
 
-    private ClientRequestId requestId(RegionPeer region, RequestId id) {
+    private static ClientRequestId requestId(RegionPeer region, RequestId id) {
         return KvRequestValidator.requestId(
-                id, () -> engine.replicas().requestsRememberedFromMillis(region.id()));
+                id, () -> region.stateMachine().sessions().retainedFromMillis());
     }
 
     private static DedupResult dedupResult(ApplyResult applied) {

@@ -29,10 +29,10 @@ import java.nio.ByteBuffer;
  * 11 highest version   [u64 BE]; absent: 0
  * </pre>
  *
- * <p>Applied index and version floor of a replicated region are written without RocksDB's log, like
- * the records they belong to, and reach the disk in the same flush; everything else is logged and
- * synced. That both lie in one column family is safe because no key is ever written both ways while
- * a region is replicated: what the log brings back after a crash never touches the first two.
+ * <p>The apply state of a replicated region (kinds 4, 5 and 11) is written without the WAL, like
+ * the data that it describes, and reaches disk in the same atomic flush. All other keys are written
+ * to the WAL and synced. They can share a column family because no key is written both ways while
+ * its region is replicated, so WAL replay never changes the apply state.
  */
 public record StateKey(RegionId region, Kind kind) {
     private static final int SIZE_BYTES = Long.BYTES + 1;

@@ -2,6 +2,7 @@ package io.flaredb.storage.engine;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
+
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.DirectoryCopy;
 import io.flaredb.storage.EngineTest;
