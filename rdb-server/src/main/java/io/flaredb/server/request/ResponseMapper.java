@@ -53,7 +53,7 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static RawBatchGetResponse rawBatchGet(BatchPage page) {
+    static RawBatchGetResponse rawBatchGet(BatchPage<RawEntry> page) {
         var response = RawBatchGetResponse.newBuilder().setKeysDone(page.keysDone());
         page.entries().forEach(entry -> response.addEntries(entry(entry)));
         return response.build();
