@@ -10,11 +10,11 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 
-/** A data folder as it is at one moment: what a kill would leave, without what is in memory. */
+/** Copies an open data directory, which yields the files that killing the process would leave. */
 public final class DirectoryCopy {
     private DirectoryCopy() {}
 
-    /** In place of {@code to}; done again if RocksDB compacted meanwhile. */
+    /** Replaces {@code to} with a copy of {@code from}. Retries if files change during the copy. */
     public static void make(Path from, Path to) {
         try {
             Map<Path, Long> before;
@@ -22,7 +22,7 @@ public final class DirectoryCopy {
                 delete(to);
                 before = sizes(from);
                 for (Path file : before.keySet()) {
-                    copyIfThere(file, to.resolve(from.relativize(file)));
+                    copyIfExists(file, to.resolve(from.relativize(file)));
                 }
             } while (!sizes(from).equals(before));
         } catch (IOException e) {
@@ -30,31 +30,31 @@ public final class DirectoryCopy {
         }
     }
 
-    private static void copyIfThere(Path from, Path to) throws IOException {
+    private static void copyIfExists(Path from, Path to) throws IOException {
         try {
             Files.copy(from, to);
         } catch (NoSuchFileException e) {
-            // Deleted meanwhile, so that the sizes are not what they were.
+            // The file was deleted concurrently. The caller sees different sizes and retries.
         }
     }
 
-    private static Map<Path, Long> sizes(Path folder) throws IOException {
-        Map<Path, Long> sizes = new TreeMap<>(); // a folder before what is in it
-        try (Stream<Path> files = Files.walk(folder)) {
+    private static Map<Path, Long> sizes(Path directory) throws IOException {
+        Map<Path, Long> sizes = new TreeMap<>(); // sorts parents before their children
+        try (Stream<Path> files = Files.walk(directory)) {
             for (Path file : files.toList()) {
                 sizes.put(file, Files.isRegularFile(file) ? Files.size(file) : 0);
             }
         } catch (UncheckedIOException | NoSuchFileException e) {
-            return sizes(folder); // a file went while it was looked at
+            return sizes(directory); // a file was deleted during the walk
         }
         return sizes;
     }
 
-    public static void delete(Path folder) {
-        if (!Files.exists(folder)) {
+    public static void delete(Path directory) {
+        if (!Files.exists(directory)) {
             return;
         }
-        try (Stream<Path> files = Files.walk(folder)) {
+        try (Stream<Path> files = Files.walk(directory)) {
             for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
                 Files.delete(file);
             }

@@ -12,8 +12,8 @@ import java.util.Arrays;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A disk in memory that can be filled. Where mounting is not permitted the test is skipped, or
- * fails if strict.
+ * A small tmpfs that a test can fill. If mounting is not permitted, the test is skipped, or fails
+ * when {@code flaredb.it.strict} is set.
  */
 public final class SmallDisk implements AutoCloseable {
     private final Path mountPoint;
@@ -39,7 +39,9 @@ public final class SmallDisk implements AutoCloseable {
         return mountPoint;
     }
 
-    /** Leaves about so many bytes free: others may be writing at the same time. */
+    /**
+     * Fills the disk until about {@code freeBytes} remain. Concurrent writers make this inexact.
+     */
     public void fillUpTo(long freeBytes) throws IOException {
         byte[] chunk = new byte[16 * 1024];
         try (OutputStream ballast =
@@ -54,7 +56,7 @@ public final class SmallDisk implements AutoCloseable {
         }
     }
 
-    /** Takes away what filled it. */
+    /** Deletes the files that {@link #fillUpTo} wrote. */
     public void makeRoom() throws IOException {
         try (var ballast = Files.newDirectoryStream(mountPoint, "ballast*")) {
             for (Path file : ballast) {
@@ -63,7 +65,7 @@ public final class SmallDisk implements AutoCloseable {
         }
     }
 
-    /** Fails if a file on it stays open; for a moment the disk may be busy without that. */
+    /** Unmounts the disk, retrying while it is busy. Fails if a file on it remains open. */
     @Override
     public void close() {
         await("unmounting " + mountPoint)
@@ -80,7 +82,7 @@ public final class SmallDisk implements AutoCloseable {
                         .start();
         if (!process.waitFor(30, TimeUnit.SECONDS)) {
             process.destroyForcibly();
-            throw new IOException(command[0] + " does not end");
+            throw new IOException(command[0] + " timed out");
         }
         return process.exitValue();
     }

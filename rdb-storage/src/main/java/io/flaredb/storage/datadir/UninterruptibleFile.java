@@ -9,22 +9,23 @@ import java.nio.file.StandardOpenOption;
 import java.util.Set;
 
 /**
- * A file that threads may be interrupted over. Java closes a channel under everybody when a thread
- * that uses it is interrupted; here the work is done again, and the thread stays interrupted.
+ * A file whose operations survive thread interrupts. Java closes a {@link FileChannel} for all
+ * threads when one thread that uses it is interrupted. This class retries the operation on another
+ * channel and restores the thread's interrupt status.
  *
- * <p>A second channel is open from the start: the system tells each of them once that data could
- * not be written, so what an interrupted sync may have missed the next one gets to know.
+ * <p>A spare channel is open from the start because the kernel reports a writeback error once per
+ * open file. If an interrupted fsync consumed the error, the retry still receives it.
  *
  * <p>Thread-safe.
  */
 public final class UninterruptibleFile implements AutoCloseable {
     private final Path path;
     private final Set<StandardOpenOption> mode;
-    private volatile FileChannel channel; // changed under this
+    private volatile FileChannel channel; // written under this
     private FileChannel spare; // guarded by this
-    private volatile boolean closed; // changed under this
+    private volatile boolean closed; // written under this
 
-    private interface Work {
+    private interface Operation {
         void on(FileChannel channel) throws IOException;
     }
 
@@ -35,7 +36,7 @@ public final class UninterruptibleFile implements AutoCloseable {
         this.spare = FileChannel.open(path, mode);
     }
 
-    /** For reading and writing; created if there is none. */
+    /** Opens a file for reading and writing, and creates it if it does not exist. */
     public static UninterruptibleFile open(Path path) throws IOException {
         return new UninterruptibleFile(
                 path,
@@ -45,12 +46,12 @@ public final class UninterruptibleFile implements AutoCloseable {
                         StandardOpenOption.WRITE));
     }
 
-    /** For reading only; also a folder, to sync the names in it. */
+    /** Opens a file for reading, or a directory in order to sync its entries. */
     public static UninterruptibleFile openReadOnly(Path path) throws IOException {
         return new UninterruptibleFile(path, Set.of(StandardOpenOption.READ));
     }
 
-    /** Writes all that remains in {@code from}. */
+    /** Writes all remaining bytes of {@code from} at the given offset. */
     public void write(ByteBuffer from, long offset) throws IOException {
         int start = from.position();
         run(file -> {
@@ -61,7 +62,7 @@ public final class UninterruptibleFile implements AutoCloseable {
         });
     }
 
-    /** Fills {@code into}, or as much of it as the file has. */
+    /** Reads from the given offset until {@code into} is full or the file ends. */
     public void read(ByteBuffer into, long offset) throws IOException {
         int start = into.position();
         run(file -> {
@@ -73,20 +74,20 @@ public final class UninterruptibleFile implements AutoCloseable {
         });
     }
 
-    /** Makes durable what was written, and the file's length. */
+    /** Makes the file's contents and size durable. */
     public void sync() throws IOException {
         run(file -> file.force(false));
     }
 
-    private void run(Work work) throws IOException {
+    private void run(Operation operation) throws IOException {
         boolean interrupted = Thread.interrupted();
         try {
             while (true) {
                 FileChannel used = channel;
                 try {
-                    work.on(used);
+                    operation.on(used);
                     return;
-                } catch (ClosedChannelException e) { // or one of its subclasses
+                } catch (ClosedChannelException e) { // includes ClosedByInterruptException
                     interrupted |= Thread.interrupted();
                     replace(used, e);
                 }
@@ -98,10 +99,10 @@ public final class UninterruptibleFile implements AutoCloseable {
         }
     }
 
-    private synchronized void replace(FileChannel used, ClosedChannelException why)
+    private synchronized void replace(FileChannel used, ClosedChannelException cause)
             throws IOException {
         if (closed) {
-            throw why;
+            throw cause;
         }
         if (channel == used) {
             channel = spare;

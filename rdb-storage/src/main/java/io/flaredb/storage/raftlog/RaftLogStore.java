@@ -44,7 +44,7 @@ public interface RaftLogStore extends AutoCloseable {
 
     /**
      * Stops all background activity that creates or deletes files. Called when another directory
-     * has replaced the data directory at its path. Idempotent; never blocks.
+     * has replaced the data directory at its path. Idempotent.
      */
     void abandon();
 

@@ -10,35 +10,34 @@ import java.util.Set;
 import java.util.zip.CRC32C;
 
 /**
- * Looks for damage to RocksDB's logs, and to its manifest, which has their form, that RocksDB takes
- * for their end. Acknowledged records would be gone without a word. So before it may open the
- * store, we look whether what it would stop at is a whole record after all: its checksum tells.
+ * Detects corruption in a WAL or MANIFEST file that RocksDB would mistake for the end of the file,
+ * silently dropping acknowledged records. The check runs before RocksDB opens the directory. It
+ * uses the checksum to test whether the record at which RocksDB would stop is in fact complete.
  *
  * <ul>
- *   <li>A record that reaches beyond the end of the log passes for one that was never written
- *       completely, which is right after a power loss. But a flipped byte in a record's length
- *       looks the same (tried: 14 of the 1,576 bytes of a log of 12 records lost up to all of
- *       them). Records don't span blocks, so it can only hide in the last, unfinished one.
- *   <li>Types above 4 are those of logs that are used again, which ours never are: one in the first
- *       record passes for what is left of an older log. In a later one RocksDB looks for its end
- *       for ever.
+ *   <li>RocksDB treats a record that extends past the end of the file as a torn write, which is
+ *       correct after a power loss. A flipped byte in the length field looks the same. Fragments do
+ *       not span blocks, so this can only occur in the last, partial block.
+ *   <li>Types above 4 belong to recycled WAL files, which FlareDB never uses. RocksDB treats such a
+ *       type in the first record as a leftover of an older WAL. In a later record it causes an
+ *       infinite loop.
  * </ul>
  *
  * <pre>
- * block:   32 KiB of fragments
+ * block:    32 KiB of fragments
  * fragment: [masked CRC32C of type and payload u32 LE][length u16 LE][type u8][payload]
  * </pre>
  */
 final class WalVerifier {
     private static final int BLOCK_BYTES = 32 * 1024;
-    private static final int TYPE_AT = 6;
+    private static final int TYPE_OFFSET = 6;
     private static final int HEADER_BYTES = 7;
     private static final int CRC_MASK_DELTA = 0xa282ead8;
 
-    /** A whole record, or the first, a middle or the last part of one. */
+    /** The fragment types full, first, middle and last. */
     private static final byte[] TYPES = {1, 2, 3, 4};
 
-    /** What RocksDB looks for the end of for ever (facebook/rocksdb issue 13333). */
+    /** The types on which RocksDB loops indefinitely (facebook/rocksdb issue 13333). */
     private static final Set<Integer> RECYCLED_TYPES = Set.of(5, 6, 7, 8, 11, 131);
 
     private final Path log;
@@ -48,7 +47,9 @@ final class WalVerifier {
     }
 
     /**
-     * @throws DataCorruptionException if a record is damaged where RocksDB would not notice
+     * Verifies one file.
+     *
+     * @throws DataCorruptionException if it has corruption that RocksDB would not report
      */
     static void check(Path log) throws IOException {
         WalVerifier check = new WalVerifier(log);
@@ -67,23 +68,23 @@ final class WalVerifier {
         int at = 0;
         while (at + HEADER_BYTES <= block.limit()) {
             int length = Short.toUnsignedInt(block.getShort(at + Integer.BYTES));
-            int type = Byte.toUnsignedInt(block.get(at + TYPE_AT));
+            int type = Byte.toUnsignedInt(block.get(at + TYPE_OFFSET));
             if (length == 0 && type == 0) {
                 return; // padding
             }
             if (RECYCLED_TYPES.contains(type) && !(isFirst && at == 0)) {
-                throw damaged("type"); // whatever else is: RocksDB would never come to an end
+                throw corrupt("type"); // regardless of the checksum, because RocksDB would hang
             }
             int end = at + HEADER_BYTES + length;
             if (end > block.limit()) {
                 if (isLast && isCompleteAtAnotherLength(block, at)) {
-                    throw damaged("length");
+                    throw corrupt("length");
                 }
                 return;
             }
             if (type == 0 || type > TYPES.length) {
                 if (isCompleteWithAnotherType(block, at, length)) {
-                    throw damaged("type");
+                    throw corrupt("type");
                 }
                 return;
             }
@@ -91,17 +92,17 @@ final class WalVerifier {
         }
     }
 
-    private DataCorruptionException damaged(String what) {
+    private DataCorruptionException corrupt(String field) {
         return new DataCorruptionException(
-                log + " is damaged: a record's " + what + " is not what was written", null);
+                log + " is corrupt: a record has an invalid " + field, null);
     }
 
     private static boolean isCompleteAtAnotherLength(ByteBuffer block, int at) {
         int expected = block.getInt(at);
         CRC32C crc = new CRC32C();
-        for (int i = at + TYPE_AT; i < block.limit(); i++) {
+        for (int i = at + TYPE_OFFSET; i < block.limit(); i++) {
             crc.update(block.get(i));
-            if (i > at + TYPE_AT && masked((int) crc.getValue()) == expected) {
+            if (i > at + TYPE_OFFSET && masked((int) crc.getValue()) == expected) {
                 return true;
             }
         }
@@ -120,7 +121,9 @@ final class WalVerifier {
         return false;
     }
 
-    /** RocksDB masks checksums so that one of bytes that hold a checksum stays useful. */
+    /**
+     * Applies the mask that RocksDB uses so that data with embedded checksums can be checksummed.
+     */
     private static int masked(int crc) {
         return Integer.rotateRight(crc, 15) + CRC_MASK_DELTA;
     }

@@ -31,21 +31,21 @@ import org.junit.jupiter.params.provider.ValueSource;
 import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
 
-/** Which folders a store can be opened in, and that the others are left alone. */
+/** Tests which directories a store accepts, and that it does not modify the ones it rejects. */
 final class DataDirectoryTest {
     private static final StorageOptions OPTIONS = EngineTest.SMALL;
 
     @TempDir Path dir;
 
     @Test
-    void createsAStoreInAnAbsentFolder() {
+    void createsMissingDirectory() {
         Path absent = dir.resolve("a/b");
         StorageEngine.open(absent, OPTIONS).close();
         StorageEngine.open(absent, OPTIONS).close();
     }
 
     @Test
-    void deletesWhatACrashLeftInStaging() throws Exception {
+    void deletesStagingFilesOnOpen() throws Exception {
         try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
             Files.writeString(engine.replicas().staging("in-1").resolve("cas-0.table"), "half");
         }
@@ -54,7 +54,7 @@ final class DataDirectoryTest {
     }
 
     @Test
-    void touchesNothingInAnotherFolderThatHasComeToItsPath() throws Exception {
+    void doesNotModifyDirectoryThatReplacedItsOwn() throws Exception {
         Path here = dir.resolve("here");
         Path other = dir.resolve("other");
         try (StorageEngine used = StorageEngine.open(other, OPTIONS)) {
@@ -63,6 +63,7 @@ final class DataDirectoryTest {
         }
         String[] before = other.toFile().list();
         assertThat(before).anyMatch(name -> name.endsWith(".sst"));
+        String[] logBefore = other.resolve("raft").toFile().list();
         StorageEngine engine = StorageEngine.open(here, OPTIONS);
         engine.checkFolder();
 
@@ -74,17 +75,18 @@ final class DataDirectoryTest {
                 .hasMessageContaining("was replaced while it was open");
         engine.close();
         assertThat(here.toFile().list()).containsExactlyInAnyOrder(before);
+        assertThat(here.resolve("raft").toFile().list()).containsExactlyInAnyOrder(logBefore);
     }
 
     @Test
-    void refusesAFolderWithForeignFiles() throws Exception {
+    void rejectsDirectoryWithForeignFiles() throws Exception {
         Files.writeString(dir.resolve("holiday.jpg"), "x");
         assertUnusable("is not empty and does not belong to FlareDB: it contains holiday.jpg");
         assertThat(dir.toFile().list()).containsExactly("holiday.jpg");
     }
 
     @Test
-    void refusesARocksDbOfSomeoneElse() throws Exception {
+    void rejectsForeignRocksDb() throws Exception {
         try (Options options = new Options().setCreateIfMissing(true);
                 RocksDB other = RocksDB.open(options, dir.toString())) {
             other.put(new byte[] {1}, new byte[] {2});
@@ -94,14 +96,14 @@ final class DataDirectoryTest {
     }
 
     @Test
-    void namesAnUnknownColumnFamily() {
+    void reportsUnknownColumnFamily() {
         StorageEngine.open(dir, OPTIONS).close();
         RawStore.addFamily(dir, "surprise");
         assertUnusable("has the unknown column family surprise");
     }
 
     @Test
-    void namesAnUnknownColumnFamilyOfARocksDbOfSomeoneElse() throws Exception {
+    void reportsUnknownColumnFamilyOfForeignRocksDb() throws Exception {
         try (Options options = new Options().setCreateIfMissing(true)) {
             RocksDB.open(options, dir.toString()).close();
         }
@@ -110,7 +112,7 @@ final class DataDirectoryTest {
     }
 
     @Test
-    void refusesAFileInPlaceOfAFolder() throws Exception {
+    void rejectsRegularFile() throws Exception {
         Path file = Files.writeString(dir.resolve("file"), "x");
         assertThatThrownBy(() -> StorageEngine.open(file, OPTIONS))
                 .isInstanceOf(DataDirectoryUnusableException.class)
@@ -131,18 +133,18 @@ final class DataDirectoryTest {
     }
 
     @Test
-    void completesAStoreWhoseCreationWasInterrupted() {
-        try (DataDirectory folder = DataDirectory.lock(dir)) {
-            assertThat(RocksDirectory.hasDatabase(folder.path()))
-                    .isFalse(); // nothing but the claim
+    void completesCreationInterruptedAfterMarkerFile() {
+        try (DataDirectory directory = DataDirectory.lock(dir)) {
+            assertThat(RocksDirectory.hasDatabase(directory.path()))
+                    .isFalse(); // only the marker file exists
         }
         StorageEngine.open(dir, OPTIONS).close();
     }
 
     @Test
-    void completesAStoreWithSomeColumnFamilies() {
-        try (DataDirectory folder = DataDirectory.lock(dir);
-                RocksStore database = RocksStore.open(folder, OPTIONS, new RowCache(0))) {
+    void completesCreationInterruptedBetweenColumnFamilies() {
+        try (DataDirectory directory = DataDirectory.lock(dir);
+                RocksStore database = RocksStore.open(directory, OPTIONS, new RowCache(0))) {
             database.createFamily(ColumnFamily.CAS);
         }
         try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
@@ -152,7 +154,7 @@ final class DataDirectoryTest {
     }
 
     @Test
-    void stopsWhenAColumnFamilyIsGone() {
+    void detectsMissingColumnFamily() {
         StorageEngine.open(dir, OPTIONS).close();
         RawStore.dropFamily(dir, ColumnFamily.CAS);
         assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
@@ -161,25 +163,25 @@ final class DataDirectoryTest {
     }
 
     @Test
-    void refusesRecordsWithoutAFormat() {
+    void rejectsDataWithoutFormatVersion() {
         RawStore.put(dir, ColumnFamily.RAW, Bytes.utf8("k"), new byte[] {1});
         assertUnusable("contains data that FlareDB did not write");
     }
 
     @Test
-    void refusesAFolderThatRocksDbWouldNotFindAgain() {
-        Path folder = dir.resolve("\uD83D\uDE80");
-        assertThatThrownBy(() -> StorageEngine.open(folder, OPTIONS))
+    void rejectsPathWithSupplementaryCharacter() {
+        Path directory = dir.resolve("\uD83D\uDE80");
+        assertThatThrownBy(() -> StorageEngine.open(directory, OPTIONS))
                 .isInstanceOf(DataDirectoryUnusableException.class)
-                .hasMessageContaining(folder.toString())
+                .hasMessageContaining(directory.toString())
                 .hasMessageContaining("beyond U+FFFF");
-        assertThat(folder).doesNotExist();
+        assertThat(directory).doesNotExist();
     }
 
     @Test
-    void stopsWhenTheRootFileIsGone() throws Exception {
+    void detectsMissingCurrentFile() throws Exception {
         StorageEngine.open(dir, OPTIONS).close();
-        StorageEngine.open(dir, OPTIONS).close(); // flushes the log into tables
+        StorageEngine.open(dir, OPTIONS).close(); // recovery flushes the WAL to SST files
         Files.delete(dir.resolve("CURRENT"));
         assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
                 .isInstanceOf(DataCorruptionException.class)
@@ -188,7 +190,7 @@ final class DataDirectoryTest {
     }
 
     @Test
-    void refusesAFolderThisProcessHasOpen() throws Exception {
+    void rejectsDirectoryLockedByThisProcess() throws Exception {
         Path link = Files.createSymbolicLink(dir.resolveSibling(dir.getFileName() + "-link"), dir);
         try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
             for (Path path : List.of(dir, link)) {
@@ -203,13 +205,13 @@ final class DataDirectoryTest {
         StorageEngine.open(dir, OPTIONS).close();
     }
 
-    /** Each class loader has its own idea of which folders are open. */
+    /** Each class loader has its own set of locked directories. */
     @Test
-    void refusesAFolderThatAnotherClassLoaderOfThisProcessHasOpen() throws Exception {
+    void rejectsDirectoryLockedByAnotherClassLoader() throws Exception {
         StorageEngine.open(dir, OPTIONS).close();
-        try (FileChannel claim =
+        try (FileChannel marker =
                 FileChannel.open(dir.resolve(DataDirectory.MARKER), StandardOpenOption.WRITE)) {
-            claim.lock();
+            marker.lock();
             for (int attempt = 0; attempt < 2; attempt++) {
                 assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
                         .isInstanceOf(DataDirectoryInUseException.class)
@@ -221,7 +223,7 @@ final class DataDirectoryTest {
 
     @Test
     @Timeout(120)
-    void refusesAFolderAnotherProcessHasOpen(@TempDir Path temp) throws Exception {
+    void rejectsDirectoryLockedByAnotherProcess(@TempDir Path temp) throws Exception {
         try (ChildProcess child = ChildProcess.writingTo(dir, temp)) {
             assertThat(child.acknowledged()).isEqualTo(1);
             for (int attempt = 0; attempt < 2; attempt++) {
@@ -248,7 +250,8 @@ final class DataDirectoryTest {
                 .isInstanceOf(DataDirectoryUnusableException.class)
                 .hasMessageStartingWith("data directory " + dir)
                 .hasMessageContaining(message);
-        assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS)) // and is not held
+        // the failed attempt released the lock
+        assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))
                 .isInstanceOf(DataDirectoryUnusableException.class);
     }
 }

@@ -18,123 +18,124 @@ import org.junit.jupiter.api.Test;
 class GroupSyncTest {
     private static final Duration DEADLINE = Duration.ofSeconds(30);
 
-    private final AtomicInteger begun = new AtomicInteger();
-    private final Semaphore mayEnd = new Semaphore(0);
+    private final AtomicInteger started = new AtomicInteger();
+    private final Semaphore mayFinish = new Semaphore(0);
     private volatile boolean broken;
     private final GroupSync<DiskWriteException> sync =
             new GroupSync<>(
                     () -> {
-                        begun.incrementAndGet();
-                        mayEnd.acquireUninterruptibly();
+                        started.incrementAndGet();
+                        mayFinish.acquireUninterruptibly();
                         if (broken) {
-                            throw DiskWriteException.of(new IOException("no disk"));
+                            throw DiskWriteException.of(new IOException("fsync failed"));
                         }
                     },
                     DiskWriteException::of);
     private final List<Thread> threads = new ArrayList<>();
 
     @AfterEach
-    void letAllEnd() throws InterruptedException {
-        mayEnd.release(1_000);
+    void releaseAndJoinThreads() throws InterruptedException {
+        mayFinish.release(1_000);
         for (Thread thread : threads) {
-            assertThat(thread.join(DEADLINE)).as("%s has ended", thread).isTrue();
+            assertThat(thread.join(DEADLINE)).as("%s terminated", thread).isTrue();
         }
     }
 
     @Test
-    void aSyncThatBeganBeforeAWriteDoesNotCoverIt() {
-        CompletableFuture<Void> first = join();
-        await().atMost(DEADLINE).until(() -> begun.get() == 1);
-        CompletableFuture<Void> second = join();
+    void fsyncStartedBeforeWriteDoesNotCoverIt() {
+        CompletableFuture<Void> first = startWriter();
+        await().atMost(DEADLINE).until(() -> started.get() == 1);
+        CompletableFuture<Void> second = startWriter();
         awaitWaiting(1);
 
-        mayEnd.release();
+        mayFinish.release();
         await().atMost(DEADLINE).until(first::isDone);
-        await().atMost(DEADLINE).until(() -> begun.get() == 2);
+        await().atMost(DEADLINE).until(() -> started.get() == 2);
         assertThat(second).isNotDone();
 
-        mayEnd.release();
+        mayFinish.release();
         await().atMost(DEADLINE).until(second::isDone);
         assertThat(second).isCompleted();
     }
 
     @Test
-    void whoseWriteIsCoveredAlreadyNeedsNoSyncOfItsOwn() throws DiskWriteException {
-        mayEnd.release(2);
-        long covering = sync.ticket();
+    void coveredWriteNeedsNoFurtherFsync() throws DiskWriteException {
+        mayFinish.release(2);
+        long ticket = sync.ticket();
         sync.await();
-        sync.await(covering);
-        assertThat(begun).hasValue(1);
+        sync.await(ticket);
+        assertThat(started).hasValue(1);
 
         sync.await(sync.ticket());
-        assertThat(begun).hasValue(2);
+        assertThat(started).hasValue(2);
     }
 
     @Test
-    void tellsForHowLongTheDiskHasBeenBusy() {
+    void reportsDurationOfRunningFsync() {
         assertThat(sync.runningNanos()).isZero();
-        CompletableFuture<Void> first = join();
+        CompletableFuture<Void> first = startWriter();
         await().atMost(DEADLINE).until(() -> sync.runningNanos() > 1_000_000);
 
-        mayEnd.release();
+        mayFinish.release();
         await().atMost(DEADLINE).until(first::isDone);
         assertThat(sync.runningNanos()).isZero();
     }
 
     @Test
-    void allWhoComeDuringASyncShareTheNextOne() {
-        join();
-        await().atMost(DEADLINE).until(() -> begun.get() == 1);
-        List<CompletableFuture<Void>> later = List.of(join(), join(), join(), join());
+    void writersArrivingDuringFsyncShareTheNextOne() {
+        startWriter();
+        await().atMost(DEADLINE).until(() -> started.get() == 1);
+        List<CompletableFuture<Void>> later =
+                List.of(startWriter(), startWriter(), startWriter(), startWriter());
         awaitWaiting(4);
 
-        mayEnd.release(2);
+        mayFinish.release(2);
         await().atMost(DEADLINE).until(() -> later.stream().allMatch(CompletableFuture::isDone));
         assertThat(later).allSatisfy(each -> assertThat(each).isCompleted());
-        assertThat(begun).hasValue(2);
+        assertThat(started).hasValue(2);
     }
 
     @Test
-    void nobodySucceedsOnceASyncHasFailed() {
-        CompletableFuture<Void> first = join();
-        await().atMost(DEADLINE).until(() -> begun.get() == 1);
-        CompletableFuture<Void> second = join();
+    void allWritersFailAfterFailedFsync() {
+        CompletableFuture<Void> first = startWriter();
+        await().atMost(DEADLINE).until(() -> started.get() == 1);
+        CompletableFuture<Void> second = startWriter();
         awaitWaiting(1);
         broken = true;
-        mayEnd.release();
+        mayFinish.release();
 
         await().atMost(DEADLINE).until(() -> first.isDone() && second.isDone());
         assertThat(first).isCompletedExceptionally();
         assertThat(second).isCompletedExceptionally();
         broken = false;
         assertThatThrownBy(sync::await).isInstanceOf(DiskWriteException.class);
-        assertThat(begun).hasValue(1);
+        assertThat(started).hasValue(1);
     }
 
-    private CompletableFuture<Void> join() {
-        CompletableFuture<Void> ended = new CompletableFuture<>();
+    private CompletableFuture<Void> startWriter() {
+        CompletableFuture<Void> result = new CompletableFuture<>();
         threads.add(
                 Thread.ofPlatform()
                         .daemon()
                         .start(() -> {
                             try {
                                 sync.await();
-                                ended.complete(null);
+                                result.complete(null);
                             } catch (DiskWriteException e) {
-                                ended.completeExceptionally(e);
+                                result.completeExceptionally(e);
                             }
                         }));
-        return ended;
+        return result;
     }
 
-    /** Until this many of those who have joined wait for a sync that others make. */
+    /** Waits until this many writers are waiting for an fsync that another thread runs. */
     private void awaitWaiting(int count) {
         await().atMost(DEADLINE)
                 .until(() ->
-                        threads.stream().filter(GroupSyncTest::waitsForOthers).count() == count);
+                        threads.stream().filter(GroupSyncTest::isWaitingForFsync).count() == count);
     }
 
-    private static boolean waitsForOthers(Thread thread) {
+    private static boolean isWaitingForFsync(Thread thread) {
         return thread.getState() == Thread.State.WAITING
                 && List.of(thread.getStackTrace()).stream()
                         .anyMatch(frame -> frame.getMethodName().equals("awaitOrLead"));

@@ -63,7 +63,7 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void keepsWhatWasAppended() {
+    void persistsAppendedEntries() {
         log().append(1, List.of(entry("a"), configuration("b")));
         log().append(3, List.of(entry("c")));
         RaftLog log = reopened();
@@ -75,7 +75,7 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void refusesAGap() {
+    void rejectsNonContiguousAppend() {
         assertThatThrownBy(() -> log().append(2, List.of(entry("a"))))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining(
@@ -83,14 +83,14 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void forgetsAPrefix() {
+    void truncatesPrefix() {
         log().append(1, List.of(configuration("a"), entry("b"), configuration("c")));
         log().truncatePrefix(3);
-        assertHoldsOnlyTheThird(log());
-        assertHoldsOnlyTheThird(reopened());
+        assertContainsOnlyThirdEntry(log());
+        assertContainsOnlyThirdEntry(reopened());
     }
 
-    private static void assertHoldsOnlyTheThird(RaftLog log) {
+    private static void assertContainsOnlyThirdEntry(RaftLog log) {
         assertThat(log.firstIndex()).isEqualTo(3);
         assertThat(log.lastIndex()).isEqualTo(3);
         assertEntry(log, 3, "c");
@@ -98,7 +98,7 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void anEntryIsGoneOnlyWhenTheLogIsCutOnceMore() {
+    void retainsTruncatedEntriesUntilNextTruncation() {
         log().append(1, List.of(entry("a"), entry("b"), entry("c")));
         log().truncatePrefix(3);
         assertEntry(log(), 2, "b");
@@ -111,7 +111,7 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void givesUpWhatWasCutOffWhenItIsCutAtTheSameIndexAgain() {
+    void deletesRetainedEntriesWhenTruncatedAtSameIndex() {
         log().append(1, List.of(entry("a"), entry("b"), entry("c")));
         log().truncatePrefix(3);
         log().truncatePrefix(3);
@@ -122,7 +122,7 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void goesOnBehindASnapshotThatTheLogDoesNotReach() {
+    void appendsAfterTruncatingPastLastIndex() {
         log().append(1, List.of(entry("a")));
         log().truncatePrefix(100);
         RaftLog log = reopened();
@@ -133,7 +133,7 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void replacesASuffix() {
+    void replacesTruncatedSuffix() {
         log().append(1, List.of(entry("a"), configuration("b"), entry("c")));
         log().truncateSuffix(1);
         log().append(2, List.of(entry("B")));
@@ -150,7 +150,7 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void startsOverAtAnyIndex() {
+    void resetsToAnyIndex() {
         log().append(1, List.of(entry("a"), configuration("b")));
         log().reset(51);
         RaftLog log = reopened();
@@ -162,7 +162,7 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void doesNotTouchItsNeighbours() {
+    void doesNotAffectAdjacentRegions() {
         RaftLog below = engine.replicas().log(new RegionId(REGION.value() - 1));
         RaftLog above = engine.replicas().log(new RegionId(REGION.value() + 1));
         below.append(1, List.of(entry("below")));
@@ -178,7 +178,7 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void keepsTermVoteAndSnapshot() {
+    void persistsHardStateAndSnapshotMetadata() {
         log().save(new HardState(7, "1-2:0"));
         log().saveSnapshot(new byte[] {1, 2});
         assertThat(reopened().hardState()).isEqualTo(new HardState(7, "1-2:0"));
@@ -188,7 +188,7 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void groupsShareTheWriter() throws Exception {
+    void persistsConcurrentAppendsOfManyRegions() throws Exception {
         int groups = 8;
         int entries = 50;
         try (ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
@@ -215,7 +215,7 @@ class RaftLogTest extends EngineTest {
     }
 
     @Test
-    void refusesToWriteOnceTheEngineIsClosed() {
+    void rejectsAppendAfterClose() {
         RaftLog log = log();
         engine.close();
         assertThatThrownBy(() -> log.append(1, List.of(entry("a"))))

@@ -349,9 +349,14 @@ public final class RocksLogStore implements RaftLogStore {
 
     @Override
     public void abandon() {
-        if (!closed && abandoned.compareAndSet(false, true)) {
-            reclaimer.shutdownNow();
-            RocksDirectory.abandon(rocks, path);
+        nativeLock.readLock().lock();
+        try {
+            if (!closed && abandoned.compareAndSet(false, true)) {
+                reclaimer.shutdownNow();
+                RocksDirectory.abandon(rocks, path);
+            }
+        } finally {
+            nativeLock.readLock().unlock();
         }
     }
 
@@ -379,18 +384,17 @@ public final class RocksLogStore implements RaftLogStore {
         if (dataDirectory.wasReplaced()) {
             abandon();
         }
-        if (abandoned.get()) {
-            closed = true;
-            return;
-        }
+
         rocks.cancelAllBackgroundWork(false); // interrupts a manual compaction
         nativeLock.writeLock().lock();
         try {
             closed = true;
-            handles.forEach(ColumnFamilyHandle::close);
-            rocks.close();
-            unsynced.close();
-            options.close();
+            if (!abandoned.get()) {
+                handles.forEach(ColumnFamilyHandle::close);
+                rocks.close();
+                unsynced.close();
+                options.close();
+            }
         } finally {
             nativeLock.writeLock().unlock();
         }
