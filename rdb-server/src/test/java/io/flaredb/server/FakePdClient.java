@@ -59,6 +59,13 @@ public final class FakePdClient implements PdClient {
         return placement;
     }
 
+    /** Creates a placement driver whose only region covers {@code [start, end)}. */
+    public static FakePdClient ofRange(ByteString start, ByteString end) {
+        FakePdClient pd = ofKeysFrom(start);
+        pd.firstRegions = List.of(pd.firstRegions.getFirst().toBuilder().setEndKey(end).build());
+        return pd;
+    }
+
     @Override
     public RegisterStoreResponse register(RegisterStoreRequest request) {
         registrations.add(request);

@@ -48,6 +48,9 @@ final class KvOperations {
     /** The approximate heap overhead of each key in a batch get. */
     private static final int KEY_OVERHEAD_BYTES = 48;
 
+    /** The maximum number of keys that one count request visits. */
+    private static final int COUNT_PAGE_KEYS = 100_000;
+
     private final Map<KvMethod<?, ?>, Function<?, ?>> entries = new HashMap<>();
     private final StorageEngine engine;
     private final int maxResponseBytes;
@@ -67,11 +70,25 @@ final class KvOperations {
         register(KvMethod.RAW_SCAN, this::rawScan);
         register(KvMethod.RAW_BATCH_GET, this::rawBatchGet);
         register(KvMethod.RAW_BATCH_PUT, KvOperations::rawBatchPut);
+        register(
+                KvMethod.RAW_DELETE_RANGE,
+                request -> deleteRange(request, Command.RawDeleteRange::new));
+        register(
+                KvMethod.RAW_COUNT,
+                request -> count(request, range -> engine.count(range, COUNT_PAGE_KEYS)));
         register(KvMethod.COMPARE_AND_SWAP, KvOperations::compareAndSwap);
         register(KvMethod.COMPARE_AND_DELETE, KvOperations::compareAndDelete);
+        register(KvMethod.CAS_PUT, KvOperations::casPut);
         register(KvMethod.CAS_GET, this::casGet);
         register(KvMethod.CAS_SCAN, this::casScan);
+        register(KvMethod.CAS_BATCH_GET, this::casBatchGet);
         register(KvMethod.CAS_BATCH, KvOperations::casBatch);
+        register(
+                KvMethod.CAS_DELETE_RANGE,
+                request -> deleteRange(request, Command.CasDeleteRange::new));
+        register(
+                KvMethod.CAS_COUNT,
+                request -> count(request, range -> engine.countVersioned(range, COUNT_PAGE_KEYS)));
         register(KvMethod.RESOLVE_WRITE, KvOperations::resolveWrite);
     }
 
@@ -129,13 +146,21 @@ final class KvOperations {
     private KvOperation<RawScanResponse> rawScan(RawScanRequest request) {
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
         int limit = KvRequestValidator.scanLimit(request.getLimit());
+        boolean reverse = request.getReverse();
+        boolean keysOnly = request.getKeysOnly();
         return new Read<>(
-                new KeyScope.ScanRange(range, false),
+                new KeyScope.ScanRange(range, reverse),
                 request.getSerializedSize(),
                 null,
                 region ->
                         ResponseMapper.rawScan(
-                                engine.scan(range.intersect(region), limit, maxResponseBytes)));
+                                engine.scan(
+                                        new RangeScan(
+                                                range.intersect(region),
+                                                limit,
+                                                maxResponseBytes,
+                                                reverse,
+                                                keysOnly))));
     }
 
     private KvOperation<RawBatchGetResponse> rawBatchGet(RawBatchGetRequest request) {
@@ -187,6 +212,16 @@ final class KvOperations {
                                 result, wantValue, context.hasResponseCapacity()));
     }
 
+    private static KvOperation<CasPutResponse> casPut(CasPutRequest request) {
+        Bytes key = KvRequestValidator.key(request.getKey());
+        return new Write<>(
+                Permission.WRITE,
+                KeyScope.of(key),
+                new Command.CasPut(key, KvRequestValidator.value(request.getValue())),
+                request.hasRequestId() ? request.getRequestId() : null,
+                (result, _) -> ResponseMapper.casPut(result));
+    }
+
     private KvOperation<CasGetResponse> casGet(CasGetRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Read<>(
@@ -202,14 +237,30 @@ final class KvOperations {
     private KvOperation<CasScanResponse> casScan(CasScanRequest request) {
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
         int limit = KvRequestValidator.scanLimit(request.getLimit());
+        boolean reverse = request.getReverse();
+        boolean keysOnly = request.getKeysOnly();
         return new Read<>(
-                new KeyScope.ScanRange(range, false),
+                new KeyScope.ScanRange(range, reverse),
                 request.getSerializedSize(),
                 null,
                 region ->
                         ResponseMapper.casScan(
                                 engine.scanVersioned(
-                                        range.intersect(region), limit, maxResponseBytes)));
+                                        new RangeScan(
+                                                range.intersect(region),
+                                                limit,
+                                                maxResponseBytes,
+                                                reverse,
+                                                keysOnly))));
+    }
+
+    private KvOperation<CasBatchGetResponse> casBatchGet(CasBatchGetRequest request) {
+        List<Bytes> keys = KvRequestValidator.keys(request.getKeysList());
+        return new Read<>(
+                new KeyScope.Keys(keys),
+                request.getSerializedSize() + KEY_OVERHEAD_BYTES * keys.size(),
+                null,
+                _ -> ResponseMapper.casBatchGet(engine.getAllVersioned(keys, maxResponseBytes)));
     }
 
     private static KvOperation<CasBatchResponse> casBatch(CasBatchRequest request) {
@@ -220,6 +271,28 @@ final class KvOperations {
                 new Command.CasBatch(operations),
                 request.hasRequestId() ? request.getRequestId() : null,
                 (result, _) -> ResponseMapper.casBatch(result));
+    }
+
+    private static KvOperation<DeleteRangeResponse> deleteRange(
+            DeleteRangeRequest request, Function<KeyRange, Command> command) {
+        KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
+        return new Write<>(
+                Permission.WRITE,
+                new KeyScope.WholeRange(range),
+                command.apply(range),
+                request.hasRequestId() ? request.getRequestId() : null,
+                (result, _) ->
+                        ResponseMapper.written(result, DeleteRangeResponse.getDefaultInstance()));
+    }
+
+    private static KvOperation<CountResponse> count(
+            CountRequest request, Function<KeyRange, CountPage> counter) {
+        KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
+        return new Read<>(
+                new KeyScope.ScanRange(range, false),
+                request.getSerializedSize(),
+                null,
+                region -> ResponseMapper.count(counter.apply(range.intersect(region))));
     }
 
     private static KvOperation<ResolveWriteResponse> resolveWrite(ResolveWriteRequest request) {

@@ -76,6 +76,28 @@ final class ResponseMapper {
         return response.build();
     }
 
+    static CasBatchGetResponse casBatchGet(BatchPage<CasEntry> page) {
+        var response = CasBatchGetResponse.newBuilder().setKeysDone(page.keysDone());
+        page.entries().forEach(entry -> response.addEntries(entry(entry)));
+        return response.build();
+    }
+
+    static CountResponse count(CountPage page) {
+        var response = CountResponse.newBuilder().setCount(page.count());
+        if (page.resumeKey() != null) {
+            response.setResumeKey(wrap(page.resumeKey()));
+        }
+        return response.build();
+    }
+
+    static CasPutResponse casPut(CommandResult result) {
+        // Version 0 is the result of a delete.
+        if (!(result instanceof CommandResult.Swapped(long version)) || version == 0) {
+            throw reusedRequestId(result);
+        }
+        return CasPutResponse.newBuilder().setVersion(version).build();
+    }
+
     /** Returns {@code response} for a write whose result carries no data. */
     static <R> R written(CommandResult result, R response) {
         if (!(result instanceof CommandResult.Written)) {

@@ -145,9 +145,6 @@ class RequestPathTest {
     @EnumSource
     void everyMethodIsExecutedAndAuthorized(Transport transport) {
         for (KvMethod<?, ?> method : KvMethod.values()) {
-            if (method.name().matches(".*(Range|Count)|CasPut|CasBatchGet")) {
-                continue; // not wired to the storage engine yet
-            }
             if (transport != Transport.STREAM || method.batching() != null) {
                 assertExecutedAndAuthorized(transport, method);
             }
