@@ -60,6 +60,7 @@
                     requires transitive io.flaredb.bytes;
                     requires transitive io.flaredb.client;
                     requires io.flaredb.jraft;
+                    requires io.flaredb.kv;
                     requires io.flaredb.pd;
                     requires io.flaredb.proto;
                     requires io.flaredb.raft;
@@ -77,6 +78,7 @@
 
                     requires java.logging;
                     requires java.management;
+                    requires jdk.management;
                     requires jdk.unsupported;
 
                     provides io.flaredb.client.spi.EmbeddedProvider with io.flaredb.embedded.EmbeddedFlareDb;

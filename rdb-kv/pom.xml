@@ -10,6 +10,10 @@
   <artifactId>rdb-kv</artifactId>
   <description>The deterministic replicated state machine: commands, their log encoding and write deduplication.</description>
 
+  <properties>
+    <flaredb.module.name>io.flaredb.kv</flaredb.module.name>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.flaredb</groupId>
