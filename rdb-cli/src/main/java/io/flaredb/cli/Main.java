@@ -61,6 +61,7 @@ public final class Main {
         }
         return last.isUsageHelpRequested()
                 && (!last.matchedPositionals().isEmpty()
+                        || last.hasMatchedOption("--expect")
                         || last.matchedOptions().stream().anyMatch(ArgSpec::required));
     }
 

@@ -32,8 +32,8 @@ raw get k --zzz                        | unknown option '--zzz'; put -- before a
 raw get -key                           | unknown option '-key'; put -- before a key or value that starts with a dash (see
 raw put -key                           | unknown option '-key'; put -- before a key or value that starts with a dash (see
 raw put k --value-file -old            | but found '-old'; put ./ before a file name that starts with a dash
-cas put k v other                      | missing required option: '--expect=N'
-raw help put                           | one of put, get, delete, scan,
+cas put k v other                      | missing required option: '--expect=N
+raw help put                           | one of put, get, delete, scan, count,
 raw gett get                           | unknown command 'gett'; did you mean get?
 dev -o text                            | unknown option '-o' (see flaredb dev --help)
 region transfer-leader 2 --too 3       | unknown option '--too'; did you mean --to?
@@ -55,11 +55,17 @@ cas put k -- -5 --expect 3             | option '--expect' must come before --
 cas --expect=0 put k v                 | option '--expect=0' must come after 'put'
 raw scan --limit 0                     | '--limit': '0' is not an integer between 1 and 2147483647
 raw scan --limit many                  | '--limit': 'many' is not an integer between 1 and 2147483647
-cas put k v                            | missing required option: '--expect=N'
+cas put k v                            | missing required option: '--expect=N
 cas put k v --expect x                 | '--expect': 'x' is not an integer between 0 and 18446744073709551615
 cas put k v --expect -1                | '--expect': '-1' is not an integer between 0 and 18446744073709551615
 cas put k v --expect +1                | '--expect': '+1' is not an integer between 0 and 18446744073709551615
 cas put k v --expect 18446744073709551616 | is not an integer between 0 and 18446744073709551615
+cas put k v --expect all               | 'all' is not an integer between 0 and 18446744073709551615 or 'any'
+cas delete k                           | missing required option: '--expect=N'
+cas delete k --expect any              | '--expect': 'any' is not an integer
+cas batch-get                          | missing required parameter: 'KEY'
+raw count --prefix a --from b          | --prefix cannot be combined with --from or --to
+cas count --to zz --encoding hex       | --to is not valid hex
 cas delete k --expect 1.5              | '--expect': '1.5' is not an integer between 0 and 18446744073709551615
 cas batch                              | batch is empty; it must have between 1 and 1000 operations
 cas batch --put k 1                    | --put

@@ -8,8 +8,8 @@ import picocli.CommandLine.Model.CommandSpec;
  * Resolves options that may appear before or after a subcommand's name. The occurrence closest to
  * the subcommand wins.
  *
- * <p>picocli's {@code ScopeType.INHERIT} does not fit: it would add the client options to {@code
- * dev}, {@code pd} and {@code server}, and it rejects an option that is repeated level two levels.
+ * <p>picocli's {@code ScopeType.INHERIT} does not fit, because a subcommand cannot opt out: {@code
+ * dev}, {@code pd} and {@code server} would list and silently accept the client options.
  */
 final class InheritedOptions {
     private InheritedOptions() {}

@@ -1,6 +1,7 @@
 package io.flaredb.cli.kv;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.CommandGroup;
 import io.flaredb.cli.command.Converters;
@@ -12,13 +13,22 @@ import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.ScanOptions;
+import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
+import picocli.CommandLine.TypeConversionException;
 
 /** Implements the {@code flaredb cas} commands, which read and write versioned keys. */
 @Command(
@@ -29,6 +39,8 @@ import picocli.CommandLine.Parameters;
             CasCommand.Get.class,
             CasCommand.Delete.class,
             CasCommand.Scan.class,
+            CasCommand.Count.class,
+            CasCommand.BatchGet.class,
             CasBatchCommand.class
         })
 public final class CasCommand extends CommandGroup {
@@ -47,21 +59,34 @@ public final class CasCommand extends CommandGroup {
             footer = {
                 "%nExit code 3: the key is not at the expected version; nothing was changed.",
                 "%nExamples:",
-                "  flaredb cas put counter 1 --expect 0     create it",
-                "  flaredb cas put counter 2 --expect 1     change it"
+                "  flaredb cas put counter 1 --expect 0     create the key",
+                "  flaredb cas put counter 2 --expect 1     update it if it is at version 1",
+                "  flaredb cas put counter 9 --expect any   write it unconditionally"
             })
     static final class Put extends ClientCommand {
         @Mixin private PutArguments put;
 
-        @Mixin private ExpectOption expect;
+        /** Empty for {@code any}. */
+        @Option(
+                names = "--expect",
+                required = true,
+                paramLabel = "N|any",
+                converter = VersionOrAny.class,
+                description =
+                        "The version that the key must have; 0 means that it must not exist. With 'any', the key is written regardless of its version.")
+        private OptionalLong expected;
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             Bytes key = put.key(options);
             Bytes value = put.value(options);
             CasResult result =
-                    WriteOutcomeResolver.swap(() -> db.cas().put(key, expect.version, value));
-            return report(key, expect.version, result, output);
+                    WriteOutcomeResolver.swap(() ->
+                            expected.isPresent()
+                                    ? db.cas().put(key, expected.getAsLong(), value)
+                                    : new CasResult.Swapped(db.cas().put(key, value)));
+            // An unconditional put cannot conflict, so its expected version is never reported.
+            return report(key, expected.orElse(0), result, output);
         }
     }
 
@@ -101,60 +126,154 @@ public final class CasCommand extends CommandGroup {
 
     @Command(
             name = "delete",
-            description = "Delete a key if it is at the expected version.",
-            footer = "%nExit code 3: the key is not at the expected version; nothing was changed.")
+            description =
+                    "Delete a key if it is at the expected version, or delete a range of keys unconditionally.",
+            footer = {
+                DeleteArguments.RANGE_HELP
+                        + " A deleted key that is created again never reuses a version.",
+                "%nExit code 3: the key is not at the expected version; nothing was changed.",
+                "%nExamples:",
+                "  flaredb cas delete counter --expect 2",
+                "  flaredb cas delete --prefix lock/",
+                "  flaredb cas delete --from job/100 --to job/200",
+                "  flaredb cas delete --all"
+            })
     static final class Delete extends ClientCommand {
-        @Parameters(paramLabel = "KEY", description = HelpTexts.KEY)
-        private String key;
+        @Spec private CommandSpec spec;
 
-        @Mixin private ExpectOption expect;
+        @Option(
+                names = "--expect",
+                paramLabel = "N",
+                converter = Converters.Unsigned64.class,
+                description =
+                        "The version that the key must have. Required with KEY; not allowed with a range.")
+        private @Nullable Long expected;
+
+        @Mixin private DeleteArguments delete;
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            Bytes name = options.decode("KEY", key);
-            CasResult result =
-                    WriteOutcomeResolver.swap(() -> db.cas().delete(name, expect.version));
-            return report(name, expect.version, result, output);
+            return switch (delete.selection(options)) {
+                case DeleteArguments.SingleKey(Bytes key) -> deleteKey(db, key, output);
+                case DeleteArguments.Range(KeyRange range) -> deleteRange(db, range, output);
+            };
+        }
+
+        private ExitCode deleteKey(FlareDb db, Bytes key, Output output) {
+            if (expected == null) {
+                throw new ParameterException(
+                        spec.commandLine(), "missing required option: '--expect=N'");
+            }
+            long version = expected;
+            CasResult result = WriteOutcomeResolver.swap(() -> db.cas().delete(key, version));
+            return report(key, version, result, output);
+        }
+
+        private ExitCode deleteRange(FlareDb db, KeyRange range, Output output) {
+            if (expected != null) {
+                throw new ParameterException(
+                        spec.commandLine(),
+                        "--expect cannot be combined with a range; a range delete is unconditional");
+            }
+            WriteOutcomeResolver.write(() -> db.cas().deleteRange(range));
+            return output.acknowledge("deleted");
         }
     }
 
     @Command(
             name = "scan",
             description = "List keys, versions and values in key order.",
-            footer =
-                    "%nText output has one entry per line: key, tab, version, tab, value. Use -o json or --encoding hex if the data may contain tabs or line breaks.")
+            footer = {
+                "%nText output has one entry per line: key, tab, version, tab, value. --keys-only prints the key and the version. Use -o json or --encoding hex if the data may contain tabs or line breaks.",
+                "%nExamples:",
+                "  flaredb cas scan --prefix lock/ --keys-only",
+                "  flaredb cas scan --prefix job/ --reverse --limit 1"
+            })
     static final class Scan extends ClientCommand {
+        @Mixin private ScanArguments scan;
+        @Mixin private StaleOption stale;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            Iterable<VersionedEntry> entries =
+                    stale.cas(db).scan(scan.range(options), scan.scanOptions());
+            return scan.isKeysOnly() ? printKeys(entries, output) : printEntries(entries, output);
+        }
+    }
+
+    @Command(
+            name = "count",
+            description = "Count the keys in a range, or all keys.",
+            footer = {HelpTexts.COUNT, "%nExample:", "  flaredb cas count --prefix lock/"})
+    static final class Count extends ClientCommand {
         @Mixin private RangeOptions range;
         @Mixin private StaleOption stale;
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            output.entries(
-                    stale.cas(db)
-                            .scan(
-                                    range.range(options),
-                                    ScanOptions.DEFAULT.withLimit(range.limit())),
-                    entry ->
-                            output.encoded(entry.key())
-                                    + '\t'
-                                    + Long.toUnsignedString(entry.version())
-                                    + '\t'
-                                    + output.encoded(entry.value()),
-                    entry ->
-                            new EntryJson(entry.key(), new Uint64(entry.version()), entry.value()));
+            output.count(stale.cas(db).count(range.toRange(options)));
             return ExitCode.OK;
         }
     }
 
-    /** The {@code --expect} option. */
-    static final class ExpectOption {
-        @Option(
-                names = "--expect",
-                required = true,
-                paramLabel = "N",
-                converter = Converters.Unsigned64.class,
-                description = "The version that the key must have; 0 means that it must not exist.")
-        long version;
+    @Command(
+            name = "batch-get",
+            description =
+                    "Read several keys with their versions. Keys that do not exist are omitted.",
+            footer = {
+                "%nText output has one entry per line: key, tab, version, tab, value.",
+                "%nExample:",
+                "  flaredb cas batch-get lease config"
+            })
+    static final class BatchGet extends ClientCommand {
+        @Parameters(arity = "1..*", paramLabel = "KEY", description = "The keys to read.")
+        private List<String> keys;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            List<Bytes> names = keys.stream().map(key -> options.decode("KEY", key)).toList();
+            List<VersionedEntry> entries = new ArrayList<>();
+            db.cas()
+                    .batchGet(names)
+                    .forEach((key, found) ->
+                            entries.add(new VersionedEntry(key, found.version(), found.value())));
+            return printEntries(entries, output);
+        }
+    }
+
+    /** Parses a version, or {@code any} as an empty value. */
+    static final class VersionOrAny implements ITypeConverter<OptionalLong> {
+        @Override
+        public OptionalLong convert(String text) {
+            if (text.equals("any")) {
+                return OptionalLong.empty();
+            }
+            try {
+                return OptionalLong.of(new Converters.Unsigned64().convert(text));
+            } catch (TypeConversionException e) {
+                throw new TypeConversionException(e.getMessage() + " or 'any'");
+            }
+        }
+    }
+
+    private static ExitCode printKeys(Iterable<VersionedEntry> entries, Output output) {
+        output.entries(
+                entries,
+                entry -> keyAndVersion(entry, output),
+                entry -> new KeyVersionJson(entry.key(), new Uint64(entry.version())));
+        return ExitCode.OK;
+    }
+
+    private static ExitCode printEntries(Iterable<VersionedEntry> entries, Output output) {
+        output.entries(
+                entries,
+                entry -> keyAndVersion(entry, output) + '\t' + output.encoded(entry.value()),
+                entry -> new EntryJson(entry.key(), new Uint64(entry.version()), entry.value()));
+        return ExitCode.OK;
+    }
+
+    private static String keyAndVersion(VersionedEntry entry, Output output) {
+        return output.encoded(entry.key()) + '\t' + Long.toUnsignedString(entry.version());
     }
 
     /**

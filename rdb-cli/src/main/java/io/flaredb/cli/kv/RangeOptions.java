@@ -3,21 +3,20 @@ package io.flaredb.cli.kv;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.cli.command.ClientOptions;
-import io.flaredb.cli.command.Converters;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
-/** The options that select the keys of a scan. */
+/** The options that select a key range: {@code --prefix}, {@code --from} and {@code --to}. */
 final class RangeOptions {
     @Spec(Spec.Target.MIXEE)
     private CommandSpec mixee;
 
     @Option(
             names = "--prefix",
-            paramLabel = "KEY",
+            paramLabel = "PREFIX",
             description =
                     "Select the keys that start with this prefix. Cannot be combined with --from or --to.")
     private @Nullable String prefix;
@@ -36,14 +35,13 @@ final class RangeOptions {
                     "End of the range, exclusive. If omitted or empty, the range has no upper bound.")
     private @Nullable String to;
 
-    @Option(
-            names = "--limit",
-            paramLabel = "N",
-            converter = Limit.class,
-            description = "Print at most N entries. Default: no limit.")
-    private @Nullable Integer limit;
+    /** Returns whether any of the options is on the command line. */
+    boolean isGiven() {
+        return prefix != null || from != null || to != null;
+    }
 
-    KeyRange range(ClientOptions options) {
+    /** Returns the selected range, which is the whole key space if no option is given. */
+    KeyRange toRange(ClientOptions options) {
         if (prefix != null) {
             if (from != null || to != null) {
                 throw new ParameterException(
@@ -54,18 +52,7 @@ final class RangeOptions {
         return new KeyRange(bound("--from", from, options), bound("--to", to, options));
     }
 
-    /** Returns the maximum number of entries to print. */
-    long limit() {
-        return limit == null ? Long.MAX_VALUE : limit;
-    }
-
     private static Bytes bound(String label, @Nullable String text, ClientOptions options) {
         return text == null ? Bytes.EMPTY : options.decode(label, text);
-    }
-
-    static final class Limit extends Converters.Count {
-        Limit() {
-            super(Integer.MAX_VALUE);
-        }
     }
 }

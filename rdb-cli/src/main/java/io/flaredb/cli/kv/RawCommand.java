@@ -1,6 +1,7 @@
 package io.flaredb.cli.kv;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.CommandGroup;
 import io.flaredb.cli.command.HelpTexts;
@@ -30,6 +31,7 @@ import picocli.CommandLine.Spec;
             RawCommand.Get.class,
             RawCommand.Delete.class,
             RawCommand.Scan.class,
+            RawCommand.Count.class,
             RawCommand.BatchGet.class,
             RawCommand.BatchPut.class
         })
@@ -37,6 +39,8 @@ public final class RawCommand extends CommandGroup {
     record FoundJson(boolean found, Bytes key, Bytes value) {}
 
     record EntryJson(Bytes key, Bytes value) {}
+
+    record KeyJson(Bytes key) {}
 
     @Command(
             name = "put",
@@ -54,7 +58,7 @@ public final class RawCommand extends CommandGroup {
         protected ExitCode run(FlareDb db, Output output) {
             Bytes key = put.key(options);
             Bytes value = put.value(options);
-            WriteOutcomeResolver.raw(() -> db.raw().put(key, value));
+            WriteOutcomeResolver.write(() -> db.raw().put(key, value));
             return output.acknowledge("written");
         }
     }
@@ -89,15 +93,26 @@ public final class RawCommand extends CommandGroup {
 
     @Command(
             name = "delete",
-            description = "Delete a key. Succeeds even if the key does not exist.")
+            description = "Delete a key or a range of keys. Succeeds even if none exist.",
+            footer = {
+                DeleteArguments.RANGE_HELP,
+                "%nExamples:",
+                "  flaredb raw delete greeting",
+                "  flaredb raw delete --prefix session/",
+                "  flaredb raw delete --from log/2024 --to log/2025",
+                "  flaredb raw delete --all"
+            })
     static final class Delete extends ClientCommand {
-        @Parameters(paramLabel = "KEY", description = HelpTexts.KEY)
-        private String key;
+        @Mixin private DeleteArguments delete;
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            Bytes name = options.decode("KEY", key);
-            WriteOutcomeResolver.raw(() -> db.raw().delete(name));
+            switch (delete.selection(options)) {
+                case DeleteArguments.SingleKey(Bytes key) ->
+                        WriteOutcomeResolver.write(() -> db.raw().delete(key));
+                case DeleteArguments.Range(KeyRange range) ->
+                        WriteOutcomeResolver.write(() -> db.raw().deleteRange(range));
+            }
             return output.acknowledge("deleted");
         }
     }
@@ -105,20 +120,36 @@ public final class RawCommand extends CommandGroup {
     @Command(
             name = "scan",
             description = "List keys and values in key order.",
-            footer =
-                    "%nText output has one entry per line: key, tab, value. Use -o json or --encoding hex if the data may contain tabs or line breaks.")
+            footer = {
+                "%nText output has one entry per line: key, tab, value. Use -o json or --encoding hex if the data may contain tabs or line breaks.",
+                "%nExamples:",
+                "  flaredb raw scan --prefix user/ --keys-only",
+                "  flaredb raw scan --prefix log/ --reverse --limit 10"
+            })
     static final class Scan extends ClientCommand {
+        @Mixin private ScanArguments scan;
+        @Mixin private StaleOption stale;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            Iterable<KeyValue> entries =
+                    stale.raw(db).scan(scan.range(options), scan.scanOptions());
+            return scan.isKeysOnly() ? printKeys(entries, output) : printEntries(entries, output);
+        }
+    }
+
+    @Command(
+            name = "count",
+            description = "Count the keys in a range, or all keys.",
+            footer = {HelpTexts.COUNT, "%nExample:", "  flaredb raw count --prefix user/"})
+    static final class Count extends ClientCommand {
         @Mixin private RangeOptions range;
         @Mixin private StaleOption stale;
 
         @Override
         protected ExitCode run(FlareDb db, Output output) {
-            return entries(
-                    stale.raw(db)
-                            .scan(
-                                    range.range(options),
-                                    ScanOptions.DEFAULT.withLimit(range.limit())),
-                    output);
+            output.count(stale.raw(db).count(range.toRange(options)));
+            return ExitCode.OK;
         }
     }
 
@@ -134,7 +165,7 @@ public final class RawCommand extends CommandGroup {
             List<Bytes> names = keys.stream().map(key -> options.decode("KEY", key)).toList();
             List<KeyValue> found = new ArrayList<>();
             db.raw().batchGet(names).forEach((key, value) -> found.add(new KeyValue(key, value)));
-            return entries(found, output);
+            return printEntries(found, output);
         }
     }
 
@@ -160,12 +191,18 @@ public final class RawCommand extends CommandGroup {
                         options.decode("KEY", pairs.get(i)),
                         options.decode("VALUE", pairs.get(i + 1)));
             }
-            WriteOutcomeResolver.raw(() -> db.raw().batchPut(entries));
+            WriteOutcomeResolver.write(() -> db.raw().batchPut(entries));
             return output.acknowledge("written");
         }
     }
 
-    private static ExitCode entries(Iterable<KeyValue> entries, Output output) {
+    private static ExitCode printKeys(Iterable<KeyValue> entries, Output output) {
+        output.entries(
+                entries, entry -> output.encoded(entry.key()), entry -> new KeyJson(entry.key()));
+        return ExitCode.OK;
+    }
+
+    private static ExitCode printEntries(Iterable<KeyValue> entries, Output output) {
         output.entries(
                 entries,
                 entry -> output.encoded(entry.key()) + '\t' + output.encoded(entry.value()),

@@ -1,5 +1,6 @@
 package io.flaredb.cli.kv;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.client.CasBatchResult;
@@ -7,7 +8,9 @@ import io.flaredb.client.CasResult;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.WriteOutcome;
+import java.util.List;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 
 /**
  * Executes a write and resolves its outcome if that is unknown.
@@ -19,23 +22,27 @@ import java.util.function.Supplier;
 final class WriteOutcomeResolver {
     private WriteOutcomeResolver() {}
 
-    static void raw(Runnable write) {
+    /**
+     * Executes a write that has no result.
+     *
+     * @throws CommandException if the write was applied in only some of its regions
+     */
+    static void write(Runnable write) {
         try {
             write.run();
         } catch (OutcomeUnknownException unknown) {
             switch (unknown.resolve()) {
                 case WriteOutcome.Written _ -> {}
                 case WriteOutcome.NotApplied _ -> throw notApplied(unknown);
-                case WriteOutcome.PartiallyWritten inPart ->
+                case WriteOutcome.PartiallyWritten partial ->
                         throw new CommandException(
                                 ExitCode.FAILED,
-                                inPart.written().size()
+                                partial.written().size()
                                         + " keys were written; "
-                                        + inPart.notWritten().size()
+                                        + partial.notWritten().size()
                                         + " keys in other regions were not and will not be written: "
                                         + reason(unknown));
-                case WriteOutcome.PartiallyDeleted _, WriteOutcome.Swap _, WriteOutcome.Batch _ ->
-                        throw unknown;
+case WriteOutcome . PartiallyDeleted partial -> throw new CommandException ( ExitCode . FAILED , "the range was deleted in %d of %d regions; %s was not and will not be deleted: %s" . formatted ( partial . deleted ( ) . size ( ) , partial . deleted ( ) . size ( ) + partial . notDeleted ( ) . size ( ) , describe ( partial . notDeleted ( ) ) , reason ( unknown ) ) ) ; case WriteOutcome . PartiallyDeleted _ , WriteOutcome . Swap _ , WriteOutcome . Batch _ -> throw unknown ; 
             }
         }
     }
@@ -74,6 +81,12 @@ final class WriteOutcomeResolver {
                         throw unknown;
             };
         }
+    }
+
+    private static String describe(List<KeyRange> ranges) {
+        return ranges.stream()
+                .map(range -> "[%s, %s)".formatted(range.startInclusive(), range.endExclusive()))
+                .collect(Collectors.joining(", "));
     }
 
     private static UnavailableException notApplied(OutcomeUnknownException unknown) {

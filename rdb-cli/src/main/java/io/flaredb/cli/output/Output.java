@@ -75,6 +75,15 @@ public final class Output {
         }
     }
 
+    /** Writes a count: {@code {"count":n}} in JSON, and the number alone in text. */
+    public void count(long count) {
+        if (isJson()) {
+            json(Map.of("count", count));
+        } else {
+            line(Long.toString(count));
+        }
+    }
+
     /** Prints one line to stderr. */
     public void diagnostic(String message) {
         Diagnostics.print(environment.err(), message);
