@@ -57,7 +57,8 @@ final class ErrorReporter {
     int ambiguousHelpRequest() {
         return report(
                 ExitCode.USAGE,
-                "help was requested, so the command was not run; put -- before a key or value that starts with a dash");
+                "help was requested, so the command was not run; put -- before a key or value that"
+                        + " starts with a dash");
     }
 
     /** Reports a failure during the execution of a command. */
@@ -83,7 +84,8 @@ final class ErrorReporter {
             case OutOfMemoryError e ->
                     report(
                             ExitCode.FAILED,
-                            "out of memory; request fewer entries or increase the heap, for example with FLAREDB_JAVA_OPTS=-Xmx4g");
+                            "out of memory; request fewer entries or increase the heap, for example"
+                                    + " with FLAREDB_JAVA_OPTS=-Xmx4g");
             // Unexpected, so the message includes the exception's class.
             default -> report(ExitCode.FAILED, "internal error: " + failure);
         };

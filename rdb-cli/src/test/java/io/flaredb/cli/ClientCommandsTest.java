@@ -176,7 +176,8 @@ class ClientCommandsTest {
             assertResult(
                     3,
                     conflict + ",\"current_value\":null}\n",
-                    "flaredb: the current value is not valid UTF-8; use --encoding hex or base64, which also applies to the arguments\n",
+                    "flaredb: the current value is not valid UTF-8; use --encoding hex or base64,"
+                            + " which also applies to the arguments\n",
                     words("-o json " + command + " --expect 777"));
         }
     }
@@ -197,7 +198,8 @@ class ClientCommandsTest {
                 "flaredb: conflict: key \"b/2\" is at version "
                         + versions[3]
                         + ", expected 777\n"
-                        + "flaredb: conflict: key \"b/none\" is at version 0 (absent), expected 1\n",
+                        + "flaredb: conflict: key \"b/none\" is at version 0 (absent), expected"
+                        + " 1\n",
                 words(
                         "cas batch --delete b/1 "
                                 + (first + 1)
@@ -265,7 +267,8 @@ class ClientCommandsTest {
         assertResult(
                 1,
                 "",
-                "flaredb: the result is not valid UTF-8 (0x00ff); use --encoding hex or base64, which also applies to the arguments\n",
+                "flaredb: the result is not valid UTF-8 (0x00ff); use --encoding hex or base64,"
+                        + " which also applies to the arguments\n",
                 "raw",
                 "scan",
                 "--limit",

@@ -59,7 +59,8 @@ class HelpTest {
         assertThat(run.exitCode()).isEqualTo(ExitCode.USAGE.number());
         assertThat(run.err())
                 .isEqualTo(
-                        "flaredb: help was requested, so the command was not run; put -- before a key or value that starts with a dash\n");
+                        "flaredb: help was requested, so the command was not run; put -- before a"
+                                + " key or value that starts with a dash\n");
     }
 
     @ParameterizedTest

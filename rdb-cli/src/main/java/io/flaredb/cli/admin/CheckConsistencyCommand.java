@@ -32,7 +32,10 @@ import picocli.CommandLine.Parameters;
         description =
                 "Verify that the replicas of a region, or of all regions, hold the same data.",
         footer =
-                "%nEach replica computes a checksum of its data at the same Raft log index, while reads and writes continue. This reads all data, so the default timeout is 10m per region.%n%nExit code 1: replicas differ.%nExit code 5: no difference was found, but a replica could not be checked.")
+                "%nEach replica computes a checksum of its data at the same Raft log index, while"
+                        + " reads and writes continue. This reads all data, so the default timeout is"
+                        + " 10m per region.%n%nExit code 1: replicas differ.%nExit code 5: no"
+                        + " difference was found, but a replica could not be checked.")
 final class CheckConsistencyCommand extends ClientCommand {
     @Parameters(
             arity = "0..1",

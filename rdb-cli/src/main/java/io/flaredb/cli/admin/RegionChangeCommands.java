@@ -51,7 +51,8 @@ final class RegionChangeCommands {
             name = "add-peer",
             description = "Add a replica to a region.",
             footer =
-                    "%nReturns when the new replica has caught up and is a voter. This includes copying the region's data, so the default timeout is 10m.")
+                    "%nReturns when the new replica has caught up and is a voter. This includes"
+                            + " copying the region's data, so the default timeout is 10m.")
     static final class AddPeer extends RegionChange {
         @Option(
                 names = "--store",
@@ -77,7 +78,11 @@ final class RegionChangeCommands {
             name = "remove-peer",
             description = "Remove a region's replica from a store and delete its data there.",
             footer =
-                    "%nA leader transfers its leadership before it is removed. The change is rejected if the remaining reachable replicas would not form a quorum; remove unreachable replicas first. A new leader needs one election timeout to learn which replicas are reachable, so the default timeout is 2m.")
+                    "%nA leader transfers its leadership before it is removed. The change is"
+                            + " rejected if the remaining reachable replicas would not form a quorum;"
+                            + " remove unreachable replicas first. A new leader needs one election"
+                            + " timeout to learn which replicas are reachable, so the default timeout"
+                            + " is 2m.")
     static final class RemovePeer extends RegionChange {
         @Option(
                 names = "--store",

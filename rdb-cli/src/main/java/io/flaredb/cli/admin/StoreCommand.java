@@ -56,7 +56,9 @@ public final class StoreCommand extends CommandGroup {
             name = "remove",
             description = "Permanently remove a decommissioned store from the cluster.",
             footer =
-                    "%nRejected while the store is running, while it holds a replica (see 'region remove-peer'), or while any region has no leader. The data directory of a removed store cannot be used again.")
+                    "%nRejected while the store is running, while it holds a replica (see 'region"
+                            + " remove-peer'), or while any region has no leader. The data directory of"
+                            + " a removed store cannot be used again.")
     static final class RemoveStore extends ClientCommand {
         @Parameters(
                 paramLabel = "STORE",

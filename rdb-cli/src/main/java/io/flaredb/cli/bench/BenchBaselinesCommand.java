@@ -43,7 +43,9 @@ import picocli.CommandLine.Spec;
 @Command(
         name = "baselines",
         description =
-                "Measure this machine's disk, RocksDB and gRPC without FlareDB. With --cluster, also measure the cluster as a percentage of each baseline. Exits with 1 if a load has failed operations or no successful ones.")
+                "Measure this machine's disk, RocksDB and gRPC without FlareDB. With --cluster,"
+                        + " also measure the cluster as a percentage of each baseline. Exits with 1 if"
+                        + " a load has failed operations or no successful ones.")
 final class BenchBaselinesCommand extends ClientCommand {
     private static final int CONTENDED_KEYS = 16;
     private static final int KEYS = 10_000; // few, so that loading is quick
@@ -58,7 +60,8 @@ final class BenchBaselinesCommand extends ClientCommand {
             paramLabel = "DIR",
             defaultValue = ".",
             description =
-                    "Parent of the temporary directory to write to. Choose the disk that the stores use. Default: the current directory.")
+                    "Parent of the temporary directory to write to. Choose the disk that the stores"
+                            + " use. Default: the current directory.")
     private Path dir;
 
     @Option(names = "--cluster", description = "Also measure the cluster with the same loads.")

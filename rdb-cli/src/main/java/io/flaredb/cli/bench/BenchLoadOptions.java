@@ -30,7 +30,8 @@ final class BenchLoadOptions {
             defaultValue = "1,64,256",
             converter = BenchConverters.InFlight.class,
             description =
-                    "Comma-separated concurrency levels: the maximum number of operations in flight. Default: 1,64,256.")
+                    "Comma-separated concurrency levels: the maximum number of operations in"
+                            + " flight. Default: 1,64,256.")
     private List<Integer> inFlight = new ArrayList<>();
 
     @Option(
@@ -47,7 +48,8 @@ final class BenchLoadOptions {
             defaultValue = "10s",
             converter = Converters.Durations.class,
             description =
-                    "Minimum warm-up per load. Warm-up continues until the throughput is steady. Default: 10s.")
+                    "Minimum warm-up per load. Warm-up continues until the throughput is steady."
+                            + " Default: 10s.")
     private Duration warmUp;
 
     @Option(
@@ -68,7 +70,8 @@ final class BenchLoadOptions {
     @Option(
             names = "--progress",
             description =
-                    "Print progress to stderr every two seconds. Default: on if stdin and stdout are a terminal.")
+                    "Print progress to stderr every two seconds. Default: on if stdin and stdout"
+                            + " are a terminal.")
     private boolean progress;
 
     List<Integer> inFlight() {

@@ -38,7 +38,9 @@ import picocli.CommandLine.Spec;
 @Command(
         name = "run",
         description =
-                "Run each workload against the cluster at each concurrency level. Writes keys with the prefixes \"bench-\" and \"contended-\". Exits with 1 if a load has failed operations or no successful ones.")
+                "Run each workload against the cluster at each concurrency level. Writes keys with"
+                        + " the prefixes \"bench-\" and \"contended-\". Exits with 1 if a load has"
+                        + " failed operations or no successful ones.")
 final class BenchRunCommand extends ClientCommand {
     private static final long SEED = 1;
 
@@ -52,7 +54,8 @@ final class BenchRunCommand extends ClientCommand {
             converter = BenchConverters.Workloads.class,
             completionCandidates = BenchConverters.Workloads.class,
             description =
-                    "Comma-separated workloads: put, get, get-stale, cas, cas-contended, scan, mixed or tso. Default: put,get,cas.")
+                    "Comma-separated workloads: put, get, get-stale, cas, cas-contended, scan,"
+                            + " mixed or tso. Default: put,get,cas.")
     private List<Workload> workloads = new ArrayList<>();
 
     @Mixin private BenchLoadOptions load;
@@ -63,7 +66,8 @@ final class BenchRunCommand extends ClientCommand {
             defaultValue = "1",
             converter = BenchConverters.Clients.class,
             description =
-                    "Number of clients that share the operations in flight, from 1 to 64. Each has its own connections and threads. Default: 1.")
+                    "Number of clients that share the operations in flight, from 1 to 64. Each has"
+                            + " its own connections and threads. Default: 1.")
     private int clients;
 
     @Option(
@@ -71,7 +75,9 @@ final class BenchRunCommand extends ClientCommand {
             paramLabel = "N",
             converter = BenchConverters.Rate.class,
             description =
-                    "Start this many operations per second (open loop), and measure latency from each scheduled start. Default: start an operation when another completes (closed loop).")
+                    "Start this many operations per second (open loop), and measure latency from"
+                            + " each scheduled start. Default: start an operation when another"
+                            + " completes (closed loop).")
     private @Nullable Integer rate;
 
     @Option(
@@ -79,7 +85,8 @@ final class BenchRunCommand extends ClientCommand {
             paramLabel = "N",
             converter = BenchConverters.Keys.class,
             description =
-                    "Number of keys, up to 100000000. Default: 100000, or fewer if their values would exceed 1 GiB.")
+                    "Number of keys, up to 100000000. Default: 100000, or fewer if their values"
+                            + " would exceed 1 GiB.")
     private @Nullable Integer keys;
 
     @Option(
@@ -96,7 +103,8 @@ final class BenchRunCommand extends ClientCommand {
             defaultValue = "1",
             converter = BenchConverters.Runs.class,
             description =
-                    "Number of rounds over all loads, from 1 to 100. The table shows the median. Default: 1.")
+                    "Number of rounds over all loads, from 1 to 100. The table shows the median."
+                            + " Default: 1.")
     private int runs;
 
     @Option(

@@ -33,7 +33,8 @@ public final class ClientOptions {
             order = 101,
             converter = Converters.Durations.class,
             description =
-                    "Timeout for each request (a scan sends one per page), from 1ms to 1440m. Units: ms, s, m. Default: 5s, unless stated below.")
+                    "Timeout for each request (a scan sends one per page), from 1ms to 1440m."
+                            + " Units: ms, s, m. Default: 5s, unless stated below.")
     private @Nullable Duration timeout;
 
     @Option(
@@ -43,7 +44,8 @@ public final class ClientOptions {
             converter = Converters.OutputFormats.class,
             completionCandidates = Converters.OutputFormats.class,
             description =
-                    "Output format: text (one value or entry per line) or json (one object). Default: text.")
+                    "Output format: text (one value or entry per line) or json (one object)."
+                            + " Default: text.")
     private @Nullable OutputFormat output;
 
     @Option(
@@ -53,7 +55,8 @@ public final class ClientOptions {
             converter = Converters.Encodings.class,
             completionCandidates = Converters.Encodings.class,
             description =
-                    "Encoding of keys and values in arguments and output: utf8, hex or base64. Default: utf8.")
+                    "Encoding of keys and values in arguments and output: utf8, hex or base64."
+                            + " Default: utf8.")
     private @Nullable Encoding encoding;
 
     /** Creates a client that connects lazily: the first request reports an unreachable cluster. */

@@ -211,7 +211,8 @@ public final class Converters {
             if (ip != null && ip.isAnyLocalAddress()) {
                 throw invalid(
                         text,
-                        "an address that clients and other stores can connect to; use this machine's IP address or host name");
+                        "an address that clients and other stores can connect to; use this"
+                                + " machine's IP address or host name");
             }
             return address;
         }

@@ -22,7 +22,9 @@ import picocli.CommandLine.Spec;
         sortSynopsis = false,
         optionListHeading = "%nOptions:%n",
         footer =
-                "%nPrints a line containing 'ready:' once it accepts requests. Ctrl-C, SIGTERM and SIGHUP start a graceful shutdown: accepted requests complete, and the exit code is 0.")
+                "%nPrints a line containing 'ready:' once it accepts requests. Ctrl-C, SIGTERM and"
+                        + " SIGHUP start a graceful shutdown: accepted requests complete, and the exit"
+                        + " code is 0.")
 public abstract class DaemonCommand implements Callable<Integer> {
     /** The values of {@code --busy-poll}; see {@link BusyPoll}. */
     enum Polling {
@@ -47,7 +49,10 @@ public abstract class DaemonCommand implements Callable<Integer> {
             converter = PollingConverter.class,
             completionCandidates = PollingConverter.class,
             description =
-                    "Whether busy threads poll for up to 1 ms before they sleep: on, off or auto. Polling lowers latency but uses up to three otherwise idle CPU cores. auto enables it unless there is only one core or a CPU quota. Default: auto.")
+                    "Whether busy threads poll for up to 1 ms before they sleep: on, off or auto."
+                            + " Polling lowers latency but uses up to three otherwise idle CPU cores."
+                            + " auto enables it unless there is only one core or a CPU quota. Default:"
+                            + " auto.")
     private Polling polling;
 
     @Option(
@@ -57,7 +62,8 @@ public abstract class DaemonCommand implements Callable<Integer> {
             converter = LogLevel.Converter.class,
             completionCandidates = LogLevel.Converter.class,
             description =
-                    "Level of the log on stderr: off, error, warn, info or debug. Default: $FLAREDB_LOG_LEVEL, or warn.")
+                    "Level of the log on stderr: off, error, warn, info or debug. Default:"
+                            + " $FLAREDB_LOG_LEVEL, or warn.")
     private @Nullable LogLevel logLevel;
 
     @Option(

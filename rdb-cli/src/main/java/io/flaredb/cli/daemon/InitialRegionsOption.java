@@ -17,7 +17,8 @@ public final class InitialRegionsOption {
             paramLabel = "KEY,KEY",
             converter = SplitKeysConverter.class,
             description =
-                    "Split keys for the regions of a new cluster: UTF-8, comma-separated, in ascending order. Default: one region.")
+                    "Split keys for the regions of a new cluster: UTF-8, comma-separated, in"
+                            + " ascending order. Default: one region.")
     private @Nullable SplitKeys splitKeys;
 
     /** Returns the split keys in ascending order. An empty list means one region. */

@@ -17,7 +17,8 @@ import picocli.CommandLine.Option;
 @Command(
         name = "pd",
         description =
-                "Run the placement driver (PD), which tracks stores and regions and allocates timestamps.")
+                "Run the placement driver (PD), which tracks stores and regions and allocates"
+                        + " timestamps.")
 public final class PdCommand extends DaemonCommand {
     private static final Logger LOG = LoggerFactory.getLogger(PdCommand.class);
 
@@ -64,7 +65,8 @@ public final class PdCommand extends DaemonCommand {
     private void warnIfHostNameIsLoopback() {
         if (address.isLoopback() && !address.host().matches("localhost|[0-9.:]+")) {
             LOG.warn(
-                    "--addr {} resolves to the loopback address {}; use this machine's IP address if other machines must reach PD",
+                    "--addr {} resolves to the loopback address {}; use this machine's IP address"
+                            + " if other machines must reach PD",
                     address,
                     address.resolve().getAddress().getHostAddress());
         }

@@ -21,7 +21,9 @@ public final class ReplicationOptions {
             converter = ReadModeConverter.class,
             completionCandidates = ReadModeConverter.class,
             description =
-                    "How a leader confirms its leadership before a read: read-index contacts a quorum; lease is faster but relies on bounded clock drift. Default: read-index.")
+                    "How a leader confirms its leadership before a read: read-index contacts a"
+                            + " quorum; lease is faster but relies on bounded clock drift. Default:"
+                            + " read-index.")
     private ReadMode readMode;
 
     @Option(
@@ -30,7 +32,8 @@ public final class ReplicationOptions {
             defaultValue = "1s",
             converter = ElectionTimeoutConverter.class,
             description =
-                    "Time without a heartbeat from the leader before followers start an election, from 100ms to 60s. Default: 1s.")
+                    "Time without a heartbeat from the leader before followers start an election,"
+                            + " from 100ms to 60s. Default: 1s.")
     private Duration electionTimeout;
 
     @Option(
@@ -39,7 +42,10 @@ public final class ReplicationOptions {
             defaultValue = "10m",
             converter = SessionTtlConverter.class,
             description =
-                    "How long the deduplication records of an idle client session are retained, from 1s to 1440m. A retry after they expire is rejected. Below 5m, the outcome of a write whose response was lost may remain unknown. Default: 10m.")
+                    "How long the deduplication records of an idle client session are retained,"
+                            + " from 1s to 1440m. A retry after they expire is rejected. Below 5m, the"
+                            + " outcome of a write whose response was lost may remain unknown. Default:"
+                            + " 10m.")
     private Duration sessionTtl;
 
     @Option(
@@ -48,7 +54,9 @@ public final class ReplicationOptions {
             defaultValue = "100000",
             converter = SnapshotCountConverter.class,
             description =
-                    "Number of Raft log entries that triggers compaction of a region's log, from 1 to 1000000000; 64 MiB of entries also triggers it. A replica that falls further behind receives a snapshot. Default: 100000.")
+                    "Number of Raft log entries that triggers compaction of a region's log, from 1"
+                            + " to 1000000000; 64 MiB of entries also triggers it. A replica that falls"
+                            + " further behind receives a snapshot. Default: 100000.")
     private int snapshotCount;
 
     public StoreOptions applyTo(StoreOptions options) {

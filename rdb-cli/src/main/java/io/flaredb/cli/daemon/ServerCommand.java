@@ -39,7 +39,8 @@ public final class ServerCommand extends DaemonCommand {
             defaultValue = DEFAULT_ADDRESS,
             converter = Converters.AdvertisedAddress.class,
             description =
-                    "Address to listen on. It is advertised to clients and other stores, so it cannot be 0.0.0.0. Port 0 selects a free port. Default: "
+                    "Address to listen on. It is advertised to clients and other stores, so it"
+                            + " cannot be 0.0.0.0. Port 0 selects a free port. Default: "
                             + DEFAULT_ADDRESS
                             + ".")
     private HostAndPort address;
@@ -53,7 +54,9 @@ public final class ServerCommand extends DaemonCommand {
             defaultValue = "1",
             converter = InitialReplicas.class,
             description =
-                    "Number of replicas per region in a new cluster, from 1 to 7. The cluster bootstraps once this many stores have registered. Use the same value on all stores. Default: 1.")
+                    "Number of replicas per region in a new cluster, from 1 to 7. The cluster"
+                            + " bootstraps once this many stores have registered. Use the same value on"
+                            + " all stores. Default: 1.")
     private int initialReplicas;
 
     @Mixin private InitialRegionsOption initialRegions;
@@ -70,7 +73,10 @@ public final class ServerCommand extends DaemonCommand {
     @Option(
             names = "--unsafe-allow-data-loss",
             description =
-                    "Start even if the data directory has lost acknowledged writes, for example after a restore from a backup. Use it only if no other store has replicas of this store's regions; otherwise start with an empty data directory.")
+                    "Start even if the data directory has lost acknowledged writes, for example"
+                            + " after a restore from a backup. Use it only if no other store has"
+                            + " replicas of this store's regions; otherwise start with an empty data"
+                            + " directory.")
     private boolean allowDataLoss;
 
     @Override
@@ -111,7 +117,8 @@ public final class ServerCommand extends DaemonCommand {
     private void warnIfAdvertisingLoopback(HostAndPort placementDriver) {
         if (address.isLoopback() && !placementDriver.isLoopback()) {
             LOG.warn(
-                    "--addr {} is advertised to the cluster but is a loopback address; other machines cannot reach this store",
+                    "--addr {} is advertised to the cluster but is a loopback address; other"
+                            + " machines cannot reach this store",
                     address);
         }
     }

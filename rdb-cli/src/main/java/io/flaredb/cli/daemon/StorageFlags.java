@@ -26,7 +26,8 @@ public final class StorageFlags {
             paramLabel = "SIZE",
             converter = Converters.CacheSizeOrNone.class,
             description =
-                    "Size of the cache of recently read small entries, from 1MiB to 1024GiB; 0 disables it. Default: 64MiB;"
+                    "Size of the cache of recently read small entries, from 1MiB to 1024GiB; 0"
+                            + " disables it. Default: 64MiB;"
                             + SMALL_MACHINES)
     private @Nullable Long rowCacheBytes;
 
@@ -35,7 +36,8 @@ public final class StorageFlags {
             paramLabel = "SIZE",
             converter = Converters.BufferSize.class,
             description =
-                    "Size of each column family's memtable, from 64KiB to 4GiB. Up to three times as much is used when flushes fall behind. Default: 32MiB;"
+                    "Size of each column family's memtable, from 64KiB to 4GiB. Up to three times"
+                            + " as much is used when flushes fall behind. Default: 32MiB;"
                             + SMALL_MACHINES)
     private @Nullable Long writeBufferBytes;
 
@@ -45,7 +47,9 @@ public final class StorageFlags {
             converter = RaftLogEngines.class,
             completionCandidates = RaftLogEngines.class,
             description =
-                    "Storage for the Raft log: rocksdb or segments. It is fixed when the data directory is created. Default: the directory's engine, or rocksdb for a new directory.")
+                    "Storage for the Raft log: rocksdb or segments. It is fixed when the data"
+                            + " directory is created. Default: the directory's engine, or rocksdb for a"
+                            + " new directory.")
     private @Nullable RaftLogEngine raftLogEngine;
 
     /** Returns these options as arguments for a child process. */

@@ -28,7 +28,8 @@ import picocli.CommandLine.ParameterException;
 @Command(
         name = "dev",
         description = {
-            "Run a local cluster for development: the placement driver and one store in a single process, or several stores with --nodes."
+            "Run a local cluster for development: the placement driver and one store in a single"
+                    + " process, or several stores with --nodes."
         })
 public final class DevCommand extends DaemonCommand {
     private static final String DEFAULT_DATA_DIR = "flaredb-data";
@@ -42,7 +43,8 @@ public final class DevCommand extends DaemonCommand {
             defaultValue = "1",
             converter = Nodes.class,
             description =
-                    "Number of stores, from 1 to 7. With more than one, PD and each store run as separate processes, and each region has up to 3 replicas. Default: 1.")
+                    "Number of stores, from 1 to 7. With more than one, PD and each store run as"
+                            + " separate processes, and each region has up to 3 replicas. Default: 1.")
     private int nodes;
 
     @Option(
@@ -72,7 +74,9 @@ public final class DevCommand extends DaemonCommand {
             defaultValue = ServerCommand.DEFAULT_ADDRESS,
             converter = Converters.AdvertisedAddress.class,
             description =
-                    "Address of the first store; further stores use the following ports. It is advertised to clients, so it cannot be 0.0.0.0. Port 0 selects free ports. Default: "
+                    "Address of the first store; further stores use the following ports. It is"
+                            + " advertised to clients, so it cannot be 0.0.0.0. Port 0 selects free"
+                            + " ports. Default: "
                             + ServerCommand.DEFAULT_ADDRESS
                             + ".")
     private HostAndPort address;

@@ -78,14 +78,16 @@ record DevDirectory(Path path) {
     void checkStoreExists(boolean pdHasStore) {
         if (pdHasStore && !DataDirectory.isDataDirectory(onlyStore())) {
             throw unusable(
-                    "has no \"store\" subdirectory, but its PD has a registered store; restore the subdirectory");
+                    "has no \"store\" subdirectory, but its PD has a registered store; restore the"
+                            + " subdirectory");
         }
     }
 
     private void checkForForeignFiles() {
         if (DataDirectory.isDataDirectory(path)) {
             throw unusable(
-                    "belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb server'");
+                    "belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb"
+                            + " server'");
         }
         boolean hasLayout = Files.exists(pd()) || Files.exists(onlyStore()) || stores() > 0;
         if (!hasLayout && Files.isDirectory(path)) {

@@ -25,7 +25,8 @@ import picocli.CommandLine.TypeConversionException;
 @Command(
         name = "batch",
         description =
-                "Atomically write, delete and check several keys of one region if all are at their expected versions.",
+                "Atomically write, delete and check several keys of one region if all are at their"
+                        + " expected versions.",
         footer = {
             "%nPrints each key and its new version: puts first, then deletes, then checks.",
             "Use --encoding hex or base64 for a VALUE that starts with a dash.",

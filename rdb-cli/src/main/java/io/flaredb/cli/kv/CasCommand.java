@@ -12,7 +12,6 @@ import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import java.util.ArrayList;
@@ -73,7 +72,8 @@ public final class CasCommand extends CommandGroup {
                 paramLabel = "N|any",
                 converter = VersionOrAny.class,
                 description =
-                        "The version that the key must have; 0 means that it must not exist. With 'any', the key is written regardless of its version.")
+                        "The version that the key must have; 0 means that it must not exist. With"
+                                + " 'any', the key is written regardless of its version.")
         private OptionalLong expected;
 
         @Override
@@ -127,7 +127,8 @@ public final class CasCommand extends CommandGroup {
     @Command(
             name = "delete",
             description =
-                    "Delete a key if it is at the expected version, or delete a range of keys unconditionally.",
+                    "Delete a key if it is at the expected version, or delete a range of keys"
+                            + " unconditionally.",
             footer = {
                 DeleteArguments.RANGE_HELP
                         + " A deleted key that is created again never reuses a version.",
@@ -146,7 +147,8 @@ public final class CasCommand extends CommandGroup {
                 paramLabel = "N",
                 converter = Converters.Unsigned64.class,
                 description =
-                        "The version that the key must have. Required with KEY; not allowed with a range.")
+                        "The version that the key must have. Required with KEY; not allowed with a"
+                                + " range.")
         private @Nullable Long expected;
 
         @Mixin private DeleteArguments delete;
@@ -173,7 +175,8 @@ public final class CasCommand extends CommandGroup {
             if (expected != null) {
                 throw new ParameterException(
                         spec.commandLine(),
-                        "--expect cannot be combined with a range; a range delete is unconditional");
+                        "--expect cannot be combined with a range; a range delete is"
+                                + " unconditional");
             }
             WriteOutcomeResolver.write(() -> db.cas().deleteRange(range));
             return output.acknowledge("deleted");
@@ -184,7 +187,9 @@ public final class CasCommand extends CommandGroup {
             name = "scan",
             description = "List keys, versions and values in key order.",
             footer = {
-                "%nText output has one entry per line: key, tab, version, tab, value. --keys-only prints the key and the version. Use -o json or --encoding hex if the data may contain tabs or line breaks.",
+                "%nText output has one entry per line: key, tab, version, tab, value. --keys-only"
+                        + " prints the key and the version. Use -o json or --encoding hex if the data"
+                        + " may contain tabs or line breaks.",
                 "%nExamples:",
                 "  flaredb cas scan --prefix lock/ --keys-only",
                 "  flaredb cas scan --prefix job/ --reverse --limit 1"

@@ -22,7 +22,8 @@ import picocli.CommandLine.Spec;
 final class DeleteArguments {
     /** The help text on range deletes. */
     static final String RANGE_HELP =
-            "%nA range delete is atomic within each region, but not across regions. A range that covers all keys, such as --prefix '', requires --all.";
+            "%nA range delete is atomic within each region, but not across regions. A range that"
+                    + " covers all keys, such as --prefix '', requires --all.";
 
     /** The keys that a delete command applies to. */
     sealed interface Selection {}

@@ -18,21 +18,24 @@ final class RangeOptions {
             names = "--prefix",
             paramLabel = "PREFIX",
             description =
-                    "Select the keys that start with this prefix. Cannot be combined with --from or --to.")
+                    "Select the keys that start with this prefix. Cannot be combined with --from or"
+                            + " --to.")
     private @Nullable String prefix;
 
     @Option(
             names = "--from",
             paramLabel = "KEY",
             description =
-                    "Start of the range, inclusive. If omitted or empty, the range starts at the first key.")
+                    "Start of the range, inclusive. If omitted or empty, the range starts at the"
+                            + " first key.")
     private @Nullable String from;
 
     @Option(
             names = "--to",
             paramLabel = "KEY",
             description =
-                    "End of the range, exclusive. If omitted or empty, the range has no upper bound.")
+                    "End of the range, exclusive. If omitted or empty, the range has no upper"
+                            + " bound.")
     private @Nullable String to;
 
     /** Returns whether any of the options is on the command line. */

@@ -9,7 +9,6 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.KeyValue;
-import io.flaredb.client.ScanOptions;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -121,7 +120,8 @@ public final class RawCommand extends CommandGroup {
             name = "scan",
             description = "List keys and values in key order.",
             footer = {
-                "%nText output has one entry per line: key, tab, value. Use -o json or --encoding hex if the data may contain tabs or line breaks.",
+                "%nText output has one entry per line: key, tab, value. Use -o json or --encoding"
+                        + " hex if the data may contain tabs or line breaks.",
                 "%nExamples:",
                 "  flaredb raw scan --prefix user/ --keys-only",
                 "  flaredb raw scan --prefix log/ --reverse --limit 10"
@@ -177,7 +177,8 @@ public final class RawCommand extends CommandGroup {
                 arity = "1..*",
                 paramLabel = "KEY VALUE",
                 description =
-                        "Alternating keys and values. If a key is repeated, its last value is written.")
+                        "Alternating keys and values. If a key is repeated, its last value is"
+                                + " written.")
         private List<String> pairs;
 
         @Override

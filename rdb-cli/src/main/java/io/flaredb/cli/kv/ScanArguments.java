@@ -24,7 +24,8 @@ final class ScanArguments {
     @Option(
             names = "--reverse",
             description =
-                    "Scan in descending key order. --from and --to remain the lower and upper bound.")
+                    "Scan in descending key order. --from and --to remain the lower and upper"
+                            + " bound.")
     private boolean reverse;
 
     @Option(names = "--keys-only", description = "Do not fetch or print values.")

@@ -10,7 +10,8 @@ final class StaleOption {
     @Option(
             names = "--stale",
             description =
-                    "Read from any replica. The result may be out of date, but the read does not need a leader.")
+                    "Read from any replica. The result may be out of date, but the read does not"
+                            + " need a leader.")
     private boolean stale;
 
     RawKv raw(FlareDb db) {

@@ -1,6 +1,5 @@
 package io.flaredb.cli.kv;
 
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.client.CasBatchResult;
@@ -8,7 +7,6 @@ import io.flaredb.client.CasResult;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.WriteOutcome;
-import java.util.List;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
@@ -35,14 +33,10 @@ final class WriteOutcomeResolver {
                 case WriteOutcome.Written _ -> {}
                 case WriteOutcome.NotApplied _ -> throw notApplied(unknown);
                 case WriteOutcome.PartiallyWritten partial ->
-                        throw new CommandException(
-                                ExitCode.FAILED,
-                                partial.written().size()
-                                        + " keys were written; "
-                                        + partial.notWritten().size()
-                                        + " keys in other regions were not and will not be written: "
-                                        + reason(unknown));
-case WriteOutcome . PartiallyDeleted partial -> throw new CommandException ( ExitCode . FAILED , "the range was deleted in %d of %d regions; %s was not and will not be deleted: %s" . formatted ( partial . deleted ( ) . size ( ) , partial . deleted ( ) . size ( ) + partial . notDeleted ( ) . size ( ) , describe ( partial . notDeleted ( ) ) , reason ( unknown ) ) ) ; case WriteOutcome . PartiallyDeleted _ , WriteOutcome . Swap _ , WriteOutcome . Batch _ -> throw unknown ; 
+                        throw partiallyWritten(partial, unknown);
+                case WriteOutcome.PartiallyDeleted partial ->
+                        throw partiallyDeleted(partial, unknown);
+                case WriteOutcome.Swap _, WriteOutcome.Batch _ -> throw unknown;
             }
         }
     }
@@ -83,10 +77,30 @@ case WriteOutcome . PartiallyDeleted partial -> throw new CommandException ( Exi
         }
     }
 
-    private static String describe(List<KeyRange> ranges) {
-        return ranges.stream()
-                .map(range -> "[%s, %s)".formatted(range.startInclusive(), range.endExclusive()))
-                .collect(Collectors.joining(", "));
+    private static CommandException partiallyWritten(
+            WriteOutcome.PartiallyWritten partial, OutcomeUnknownException unknown) {
+        return new CommandException(
+                ExitCode.FAILED,
+                "%d keys were written; %d keys in other regions were not and will not be: %s"
+                        .formatted(
+                                partial.written().size(),
+                                partial.notWritten().size(),
+                                reason(unknown)));
+    }
+
+    private static CommandException partiallyDeleted(
+            WriteOutcome.PartiallyDeleted partial, OutcomeUnknownException unknown) {
+        int deleted = partial.deleted().size();
+        int regions = deleted + partial.notDeleted().size();
+        String remaining =
+                partial.notDeleted().stream()
+                        .map(range ->
+                                "[" + range.startInclusive() + ", " + range.endExclusive() + ")")
+                        .collect(Collectors.joining(", "));
+        return new CommandException(
+                ExitCode.FAILED,
+                "the range was deleted in %d of %d regions; %s was not and will not be deleted: %s"
+                        .formatted(deleted, regions, remaining, reason(unknown)));
     }
 
     private static UnavailableException notApplied(OutcomeUnknownException unknown) {

@@ -59,7 +59,8 @@ public enum Encoding {
                 return Bytes.wrap(Base64.getDecoder().decode(text));
             } catch (IllegalArgumentException e) {
                 throw new IllegalArgumentException(
-                        "is not valid base64; it must consist of A-Z, a-z, 0-9, + and /, with optional = padding",
+                        "is not valid base64; it must consist of A-Z, a-z, 0-9, + and /, with"
+                                + " optional = padding",
                         e);
             }
         }

@@ -62,7 +62,8 @@ class CheckConsistencyCommandTest {
                         DIFFERENT);
         assertThat(CheckConsistencyCommand.failure(checks))
                 .hasMessage(
-                        "region 1: no replica was checked: no leader; region 9: replicas differ; region 9: the replica on store 3 was not checked: is down")
+                        "region 1: no replica was checked: no leader; region 9: replicas differ;"
+                                + " region 9: the replica on store 3 was not checked: is down")
                 .extracting(CommandException::exitCode)
                 .isEqualTo(ExitCode.FAILED);
     }

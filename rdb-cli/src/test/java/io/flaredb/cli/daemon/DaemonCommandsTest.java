@@ -106,7 +106,8 @@ class DaemonCommandsTest {
             assertRejected(
                     "data directory "
                             + foreign
-                            + " is not empty and does not belong to FlareDB: it contains letter.txt; use an empty or new directory",
+                            + " is not empty and does not belong to FlareDB: it contains"
+                            + " letter.txt; use an empty or new directory",
                     "pd",
                     "--addr",
                     ANY,
@@ -271,7 +272,8 @@ class DaemonCommandsTest {
         assertRejected(
                 "data directory "
                         + path("one")
-                        + " belongs to a single-process cluster; start it without --nodes, or use another --data-dir",
+                        + " belongs to a single-process cluster; start it without --nodes, or use"
+                        + " another --data-dir",
                 "dev",
                 "--nodes",
                 "3",
@@ -283,7 +285,8 @@ class DaemonCommandsTest {
         String message =
                 "data directory "
                         + path("three")
-                        + " belongs to a cluster of 3 stores; start it with --nodes 3, or use another --data-dir";
+                        + " belongs to a cluster of 3 stores; start it with --nodes 3, or use"
+                        + " another --data-dir";
         assertRejected(message, "dev", "--data-dir", path("three"));
         assertRejected(message, "dev", "--nodes", "2", "--data-dir", path("three"));
         Files.delete(directory.resolve("three/store-1")); // only one store is lost
@@ -301,7 +304,8 @@ class DaemonCommandsTest {
         assertRejected(
                 "data directory "
                         + path("data")
-                        + " has no \"store\" subdirectory, but its PD has a registered store; restore the subdirectory, or use another --data-dir",
+                        + " has no \"store\" subdirectory, but its PD has a registered store;"
+                        + " restore the subdirectory, or use another --data-dir",
                 "dev",
                 "--pd-addr",
                 ANY,
@@ -321,12 +325,14 @@ class DaemonCommandsTest {
         Path foreign = Files.createDirectory(directory.resolve("foreign"));
         Files.writeString(foreign.resolve("letter.txt"), "Dear Sir or Madam");
         String holds =
-                " is not empty and does not belong to FlareDB: it contains letter.txt; use an empty or new directory";
+                " is not empty and does not belong to FlareDB: it contains letter.txt; use an empty"
+                        + " or new directory";
         assertDevRejects("data directory " + foreign + holds, foreign);
         assertThat(foreign).isDirectoryNotContaining(file -> !file.endsWith("letter.txt"));
         try (InProcessDaemon pd = pd("pd")) {
             String standalone =
-                    " belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb server', or use another";
+                    " belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb"
+                            + " server', or use another";
             assertDevRejects(
                     "data directory " + path("pd") + standalone + " --data-dir",
                     directory.resolve("pd"));

@@ -40,7 +40,8 @@ class WriteOutcomeResolverTest {
                         CommandException.class,
                         e -> assertThat(e.exitCode()).isEqualTo(ExitCode.FAILED))
                 .hasMessage(
-                        "the range was deleted in 1 of 2 regions; [\"m\", \"z\") was not and will not be deleted: no leader");
+                        "the range was deleted in 1 of 2 regions; [\"m\", \"z\") was not and will"
+                                + " not be deleted: no leader");
     }
 
     @Test

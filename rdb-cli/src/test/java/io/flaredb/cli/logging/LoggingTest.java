@@ -12,8 +12,10 @@ import java.io.PrintStream;
 import java.time.Instant;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Isolated;
 import org.slf4j.LoggerFactory;
 
+@Isolated // the logging configuration is global
 class LoggingTest {
     @AfterEach
     void disableLogging() {
@@ -25,7 +27,8 @@ class LoggingTest {
         assertThat(new LineLayout(false).doLayout(failure()))
                 .isEqualTo(
                         "2026-11-22T07:38:00.123Z WARN io.flaredb.x: two | lines:"
-                                + " java.lang.IllegalStateException: outer: java.io.IOException: inner\n");
+                                + " java.lang.IllegalStateException: outer: java.io.IOException:"
+                                + " inner\n");
     }
 
     @Test

@@ -32,6 +32,7 @@ class EncodingTest {
         assertThatThrownBy(() -> Encoding.UTF8.encode(NOT_TEXT))
                 .isInstanceOf(Encoding.NotUtf8Exception.class)
                 .hasMessage(
-                        "the result is not valid UTF-8 (0xff007f); use --encoding hex or base64, which also applies to the arguments");
+                        "the result is not valid UTF-8 (0xff007f); use --encoding hex or base64,"
+                                + " which also applies to the arguments");
     }
 }
