@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a randomized fault-injection test against a multi-process cluster. Several clients generate
 # load while faults are injected, one or two at a time. The responses that the clients recorded are
-# then checked for consistency. This is the long version of TortureIT; see docs/torture.md.
+# then checked for consistency. This is the long version of TortureIT; see docs/development/torture.md.
 #
 #   scripts/torture.sh [--seed N] [--minutes M] [--faults all|NAME,NAME,..] [--servers N]
 #                      [--regions N] [--clients N] [--rate N] [--read-mode MODE] [--report DIR]
