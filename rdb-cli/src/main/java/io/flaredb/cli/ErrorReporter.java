@@ -73,9 +73,7 @@ final class ErrorReporter {
             case CannotListenException e -> report(ExitCode.FAILED, message(e));
             case StorageException e -> report(ExitCode.FAILED, message(e));
             case PdException e ->
-                    report(
-                            e.isWorthRepeating() ? ExitCode.UNAVAILABLE : ExitCode.FAILED,
-                            message(e));
+                    report(e.isRetryable() ? ExitCode.UNAVAILABLE : ExitCode.FAILED, message(e));
             case OutOfMemoryError e when message(e).contains("native thread") ->
                     report(
                             ExitCode.FAILED,

@@ -71,7 +71,7 @@ record InProcessPlacement(PlacementDriver driver) implements PdClient {
                         PlacementDriverException.StoreInUse _,
                         PlacementDriverException.BootstrapMismatch _,
                         PlacementDriverException.NotFound _ ->
-                        PdException.refused(message, e);
+                        PdException.rejected(message, e);
             };
         }
     }

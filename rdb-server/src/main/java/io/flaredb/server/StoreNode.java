@@ -253,8 +253,8 @@ public final class StoreNode implements AutoCloseable {
     }
 
     /** Changes of regions' members and leaders. */
-    public ConfChangeCoordinator changes() {
-        return member().changes();
+    public ConfChangeCoordinator confChanges() {
+        return member().confChanges();
     }
 
     /** Returns the handler for key-value requests. */
@@ -296,14 +296,14 @@ public final class StoreNode implements AutoCloseable {
      * accepted, for 10 s at most. Repeating it does nothing. A store that has failed can do
      * neither.
      */
-    public void handOver() {
+    public void drain() {
         writeAdmission.close();
         StoreRuntime member = membership;
         if (member == null || failed || handedOver) {
             return;
         }
         handedOver = true;
-        member.handOver(options.electionTimeout());
+        member.transferAllLeadership(options.electionTimeout());
         long deadlineNanos = System.nanoTime() + STOP_GRACE.toNanos();
         while (!writeAdmission.isIdle()) {
             if (System.nanoTime() - deadlineNanos >= 0) {
@@ -324,9 +324,9 @@ public final class StoreNode implements AutoCloseable {
         StoreRuntime member = membership;
         if (member != null) {
             member.heartbeats().close();
-            handOver();
+            drain();
         }
-        readPool.finish(STOP_GRACE);
+        readPool.drain(STOP_GRACE);
         if (member != null) {
             member.close();
         }

@@ -27,9 +27,9 @@ import org.slf4j.LoggerFactory;
 record StoreRuntime(
         RaftHost host,
         PeerRegistry regions,
-        ConfChangeCoordinator changes,
+        ConfChangeCoordinator confChanges,
         HeartbeatScheduler heartbeats,
-        HeartbeatTask report) {
+        HeartbeatTask heartbeatTask) {
     private static final Logger log = LoggerFactory.getLogger(StoreRuntime.class);
 
     /**
@@ -92,31 +92,32 @@ record StoreRuntime(
     /** Leader or members of a region are others now. */
     private static void changed(
             RegionPeer region, ConfChangeCoordinator changes, HeartbeatScheduler heartbeats) {
-        if (region.leads()) {
+        if (region.isLeader()) {
             Thread.ofVirtual()
                     .name("new-leader")
                     .start(() -> {
-                        ConfChangeCoordinator.describe(region);
-                        changes.beginAtFirstPeer(region);
+                        ConfChangeCoordinator.syncDescriptor(region);
+                        changes.transferToPreferredLeader(region);
                     });
         }
-        heartbeats.soon();
+        heartbeats.trigger();
     }
 
     /** Starts the replicas and the heartbeats. */
     void start() {
         regions.startAll();
-        heartbeats.start(report);
+        heartbeats.start(heartbeatTask);
     }
 
     /** Hands leadership to other stores where there are any, for so long at most. */
-    void handOver(Duration limit) {
+    void transferAllLeadership(Duration limit) {
         List<CompletableFuture<?>> handedOver =
                 regions.all().stream()
-                        .filter(region -> region.leads() && region.descriptor().getPeersCount() > 1)
+                        .filter(region ->
+                                region.isLeader() && region.descriptor().getPeersCount() > 1)
                         .<CompletableFuture<?>>map(region ->
                                 CompletableFuture.runAsync(
-                                        () -> changes.handOver(region),
+                                        () -> confChanges.transferLeaderToAnyPeer(region),
                                         work -> Thread.ofVirtual().name("hand-over").start(work)))
                         .toList();
         try {

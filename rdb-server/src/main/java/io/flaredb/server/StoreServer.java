@@ -92,7 +92,7 @@ public final class StoreServer implements AutoCloseable {
         try {
             started.join(dataDir, options);
             server.add(node.replication());
-            server.add(new RegionService(node.router(), node.changes()));
+            server.add(new RegionService(node.router(), node.confChanges()));
             node.start();
             // Leaders learn of a new address with their next heartbeat.
             Duration leaderless =
@@ -126,8 +126,8 @@ public final class StoreServer implements AutoCloseable {
                 // However long it takes: the placement driver is there, and so is this store.
                 deadlineNanos = System.nanoTime() + options.joinTimeout().toNanos();
             } catch (PdException e) {
-                if (!e.isWorthRepeating()) {
-                    throw e.isRefusal() ? e.about("data folder " + dataDir) : e;
+                if (!e.isRetryable()) {
+                    throw e.isRejection() ? e.withPrefix("data folder " + dataDir) : e;
                 }
                 if (System.nanoTime() - deadlineNanos >= 0) {
                     throw e;
@@ -193,7 +193,7 @@ public final class StoreServer implements AutoCloseable {
             if (region.state().leader() == null) {
                 return false;
             }
-            region.caughtUp().get();
+            region.awaitCatchUp().get();
             return true;
         } catch (ExecutionException | RegionException e) { // not yet, or nobody leads just now
             return false;
@@ -220,7 +220,7 @@ public final class StoreServer implements AutoCloseable {
      */
     @Override
     public void close() {
-        node.handOver(); // while clients are still told who leads then
+        node.drain(); // while clients are still told who leads then
         server.stopAccepting();
         keys.shutdownStreams();
         node.close();

@@ -37,23 +37,23 @@ public final class FakePdClient implements PdClient {
     final List<RegionHeartbeatRequest> regionHeartbeats = new CopyOnWriteArrayList<>();
     final List<BootstrapRequest> bootstraps = new ArrayList<>();
     final AtomicLong nextPeerId = new AtomicLong(100);
-    List<Region> firstRegions =
+    List<Region> bootstrapRegions =
             List.of(
                     Region.newBuilder()
                             .setId(1)
                             .setEpoch(RegionEpoch.newBuilder().setConfVersion(1).setVersion(1))
                             .addPeers(Peer.newBuilder().setId(1).setStoreId(STORE_ID))
                             .build());
-    volatile long refusedRegion; // 0: none
+    volatile long rejectedRegion; // 0: none
     int missingStores;
     boolean failsAfterBootstrap;
-    volatile @Nullable PdException refusal; // of heartbeats
+    volatile @Nullable PdException heartbeatFailure; // of heartbeats
 
     /** One whose only region holds no keys before this one. */
     public static FakePdClient ofKeysFrom(ByteString start) {
         FakePdClient placement = new FakePdClient();
-        placement.firstRegions =
-                placement.firstRegions.stream()
+        placement.bootstrapRegions =
+                placement.bootstrapRegions.stream()
                         .map(region -> region.toBuilder().setStartKey(start).build())
                         .toList();
         return placement;
@@ -62,7 +62,8 @@ public final class FakePdClient implements PdClient {
     /** Creates a placement driver whose only region covers {@code [start, end)}. */
     public static FakePdClient ofRange(ByteString start, ByteString end) {
         FakePdClient pd = ofKeysFrom(start);
-        pd.firstRegions = List.of(pd.firstRegions.getFirst().toBuilder().setEndKey(end).build());
+        pd.bootstrapRegions =
+                List.of(pd.bootstrapRegions.getFirst().toBuilder().setEndKey(end).build());
         return pd;
     }
 
@@ -86,14 +87,14 @@ public final class FakePdClient implements PdClient {
         }
         return BootstrapResponse.newBuilder()
                 .setBootstrapped(true)
-                .addAllRegions(firstRegions)
+                .addAllRegions(bootstrapRegions)
                 .build();
     }
 
     @Override
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
         storeHeartbeats.add(request);
-        PdException refused = refusal;
+        PdException refused = heartbeatFailure;
         if (refused != null) {
             throw refused;
         }
@@ -102,8 +103,8 @@ public final class FakePdClient implements PdClient {
 
     @Override
     public RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
-        if (request.getRegion().getId() == refusedRegion) {
-            throw PdException.refused("refused by this test", new IllegalStateException());
+        if (request.getRegion().getId() == rejectedRegion) {
+            throw PdException.rejected("refused by this test", new IllegalStateException());
         }
         regionHeartbeats.add(request);
         return RegionHeartbeatResponse.getDefaultInstance();

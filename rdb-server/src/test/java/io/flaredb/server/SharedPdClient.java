@@ -85,7 +85,7 @@ final class SharedPdClient implements PdClient {
         long epoch = region.getEpoch().getConfVersion();
         long knownEpoch = known.getEpoch().getConfVersion();
         if (epoch == knownEpoch && !region.equals(known)) {
-            throw PdException.refused(
+            throw PdException.rejected(
                     "another descriptor is known", new IllegalArgumentException());
         }
         if (epoch > knownEpoch) {

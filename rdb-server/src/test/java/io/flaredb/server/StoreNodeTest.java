@@ -14,7 +14,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.server.placement.PdException;
-import io.flaredb.server.region.ChangeRefusedException;
+import io.flaredb.server.region.ChangeRejectedException;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.DataDirectoryInUseException;
@@ -108,7 +108,7 @@ class StoreNodeTest {
 
     @Test
     void aStoreThatComesSecondHoldsNoRegion() {
-        placement.firstRegions = List.of();
+        placement.bootstrapRegions = List.of();
         try (StoreNode node = open()) {
             start(node);
             assertThat(node.regions()).isEmpty();
@@ -203,7 +203,7 @@ class StoreNodeTest {
         List<Throwable> fatal = new CopyOnWriteArrayList<>();
         try (StoreNode node = StoreNode.open(dataDir, OPTIONS, fatal::add)) {
             start(node);
-            placement.refusal = PdException.refused("another cluster", new Throwable());
+            placement.heartbeatFailure = PdException.rejected("another cluster", new Throwable());
             int before = placement.storeHeartbeats.size();
             await().atMost(Duration.ofSeconds(30))
                     .until(() -> placement.storeHeartbeats.size() >= before + 2);
@@ -211,21 +211,21 @@ class StoreNodeTest {
 
             PdException taken =
                     PdException.addressTaken("store 6 has its address", new Throwable());
-            placement.refusal = taken;
+            placement.heartbeatFailure = taken;
             await().atMost(Duration.ofSeconds(30)).until(() -> fatal.contains(taken));
         }
     }
 
     @Test
     void aRegionThatThePlacementDriverRefusesDoesNotHideTheOthers() {
-        Region first = placement.firstRegions.getFirst();
+        Region first = placement.bootstrapRegions.getFirst();
         ByteString split = ByteString.copyFromUtf8("m");
-        placement.firstRegions =
+        placement.bootstrapRegions =
                 List.of(
                         first.toBuilder().setEndKey(split).build(),
                         first.toBuilder().setId(2).setStartKey(split).build());
         for (long refused = 1; refused <= 2; refused++) { // whichever comes first
-            placement.refusedRegion = refused;
+            placement.rejectedRegion = refused;
             placement.regionHeartbeats.clear();
             try (StoreNode node = open()) {
                 start(node);
@@ -238,7 +238,7 @@ class StoreNodeTest {
     @Test
     void aReplicaThatCouldNotStartIsNotStored() {
         Region other = ELSEWHERE.toBuilder().setEndKey(ByteString.copyFromUtf8("b")).build();
-        placement.firstRegions = List.of();
+        placement.bootstrapRegions = List.of();
         try (StoreNode node = open()) {
             start(node);
             assertCannotBeMade(node, other, HERE.toBuilder().clearId().build());
@@ -260,13 +260,13 @@ class StoreNodeTest {
 
     @Test
     void aReplicaIsNotMadeWhereThereIsNoRoomForIt() {
-        placement.firstRegions = List.of();
+        placement.bootstrapRegions = List.of();
         try (StoreNode node = open()) {
             start(node);
             assertThatThrownBy(() ->
                             node.router()
                                     .createReplica(placement.clusterId, ELSEWHERE, HERE, 1L << 50))
-                    .isInstanceOf(ChangeRefusedException.class)
+                    .isInstanceOf(ChangeRejectedException.class)
                     .hasMessageContaining("has no room for");
             assertThat(node.regions()).isEmpty();
         }
@@ -277,14 +277,14 @@ class StoreNodeTest {
         Region first = ELSEWHERE.toBuilder().setEndKey(ByteString.copyFromUtf8("m")).build();
         Region second =
                 first.toBuilder().setId(3).setStartKey(first.getEndKey()).clearEndKey().build();
-        placement.firstRegions = List.of();
+        placement.bootstrapRegions = List.of();
         try (StoreNode node = open()) {
             start(node);
             long most = node.engine().stats().freeDiskBytes() * 2 / 3;
             node.router().createReplica(placement.clusterId, first, HERE, most);
             assertThatThrownBy(() ->
                             node.router().createReplica(placement.clusterId, second, HERE, most))
-                    .isInstanceOf(ChangeRefusedException.class)
+                    .isInstanceOf(ChangeRejectedException.class)
                     .hasMessageContaining("has no room for");
 
             node.router().destroyReplica(placement.clusterId, first, HERE);
@@ -302,7 +302,7 @@ class StoreNodeTest {
         try (StoreNode node = open()) {
             start(node);
         }
-        Region first = placement.firstRegions.getFirst();
+        Region first = placement.bootstrapRegions.getFirst();
         Peer other = first.getPeers(0).toBuilder().setId(9).build();
         try (StoreNode node = open()) {
             node.join(placement, "a:1");
@@ -313,7 +313,7 @@ class StoreNodeTest {
                                             first.toBuilder().clearPeers().build(),
                                             other,
                                             0))
-                    .isInstanceOf(ChangeRefusedException.class);
+                    .isInstanceOf(ChangeRejectedException.class);
             node.start();
             assertThat(node.regionOf(Bytes.utf8("k")).self()).isEqualTo(first.getPeers(0));
         }
@@ -326,7 +326,7 @@ class StoreNodeTest {
             RegionPeer region = node.regionOf(Bytes.utf8("k"));
             var accepted = DirectCalls.put(node, region);
 
-            node.handOver();
+            node.drain();
 
             assertThat(accepted.get(30, TimeUnit.SECONDS).hasRegionError()).isFalse();
             assertThat(DirectCalls.put(node, region))

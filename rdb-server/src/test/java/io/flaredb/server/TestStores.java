@@ -54,7 +54,7 @@ public final class TestStores implements AutoCloseable {
         running.put(id, new Running(node, server));
         node.join(placement, server.address().toString());
         server.add(node.replication());
-        server.add(new RegionService(node.router(), node.changes()));
+        server.add(new RegionService(node.router(), node.confChanges()));
         node.start();
         return node;
     }
@@ -82,7 +82,7 @@ public final class TestStores implements AutoCloseable {
     }
 
     /** The same, once the region leads where it begins: a first leader hands over to peer 1. */
-    public RegionPeer awaitSettled() {
+    public RegionPeer awaitStableLeader() {
         return await().atMost(DEADLINE)
                 .until(
                         this::leaderNow,
@@ -95,13 +95,13 @@ public final class TestStores implements AutoCloseable {
     private @Nullable RegionPeer leaderNow() {
         return running.values().stream()
                 .flatMap(each -> each.node().regions().stream())
-                .filter(RegionPeer::leads)
+                .filter(RegionPeer::isLeader)
                 .findFirst()
                 .orElse(null);
     }
 
     /** The region as the placement driver knows it. */
-    public Region known() {
+    public Region pdDescriptor() {
         return placement.known();
     }
 

@@ -23,14 +23,14 @@ public final class ReadPool implements AutoCloseable {
 
     public ReadPool(ReadLimits limits) {
         this.limits = limits;
-        this.waiting = new RequestMemoryBudget(limits.maxWaitingBytes());
+        this.waiting = new RequestMemoryBudget(limits.maxQueuedBytes());
         this.threads =
                 new ThreadPoolExecutor(
                         limits.threads(),
                         limits.threads(),
                         0,
                         TimeUnit.SECONDS,
-                        new ArrayBlockingQueue<>(limits.maxWaiting()),
+                        new ArrayBlockingQueue<>(limits.maxQueued()),
                         Thread.ofPlatform().daemon().name("read-", 0).factory());
     }
 
@@ -47,16 +47,16 @@ public final class ReadPool implements AutoCloseable {
      *     closed
      */
     public void submit(Runnable read, int requestBytes) {
-        if (!waiting.enter(requestBytes)) {
+        if (!waiting.tryReserve(requestBytes)) {
             throw RegionErrors.serverIsBusy();
         }
         try {
             threads.execute(() -> {
-                waiting.leave(requestBytes);
+                waiting.release(requestBytes);
                 read.run();
             });
         } catch (RejectedExecutionException | OutOfMemoryError e) { // the latter: of threads
-            waiting.leave(requestBytes);
+            waiting.release(requestBytes);
             throw RegionErrors.serverIsBusy();
         }
     }
@@ -67,14 +67,14 @@ public final class ReadPool implements AutoCloseable {
      *
      * @throws RegionException ServerIsBusy, if too much waits already
      */
-    public void hold(int requestBytes) {
-        if (!waiting.enter(requestBytes)) {
+    public void reserve(int requestBytes) {
+        if (!waiting.tryReserve(requestBytes)) {
             throw RegionErrors.serverIsBusy();
         }
     }
 
     public void release(int requestBytes) {
-        waiting.leave(requestBytes);
+        waiting.release(requestBytes);
     }
 
     public ReadLimits limits() {
@@ -85,7 +85,7 @@ public final class ReadPool implements AutoCloseable {
      * Takes no more and answers what was accepted, for so long at most: what has not begun by then
      * is dropped, what has goes on.
      */
-    public void finish(Duration limit) {
+    public void drain(Duration limit) {
         threads.shutdown();
         try {
             if (!threads.awaitTermination(limit.toNanos(), TimeUnit.NANOSECONDS)) {

@@ -22,7 +22,7 @@ public final class RequestMemoryBudget {
     }
 
     /** Whether there is room for one more of so many bytes; if so it counts until it leaves. */
-    public boolean enter(long requestBytes) {
+    public boolean tryReserve(long requestBytes) {
         long bytes = requestBytes + REQUEST_BYTES;
         // Before looking whether it is closed: who closes does it the other way round.
         long before = waitingBytes.getAndAdd(bytes);
@@ -35,7 +35,7 @@ public final class RequestMemoryBudget {
         return false;
     }
 
-    public void leave(long requestBytes) {
+    public void release(long requestBytes) {
         waitingBytes.addAndGet(-requestBytes - REQUEST_BYTES);
     }
 

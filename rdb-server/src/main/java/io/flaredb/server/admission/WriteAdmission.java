@@ -58,10 +58,10 @@ public final class WriteAdmission {
             engine.replicas().refuseIfFull();
         }
         int sizeBytes = RaftCommandCodec.sizeOf(command);
-        if (!budget.enter(sizeBytes)) {
+        if (!budget.tryReserve(sizeBytes)) {
             throw RegionErrors.serverIsBusy();
         }
-        return region.propose(command, executor, () -> budget.leave(sizeBytes), toResult);
+        return region.propose(command, executor, () -> budget.release(sizeBytes), toResult);
     }
 
     /** Rejects all further writes. Writes that are in flight continue. */

@@ -19,7 +19,7 @@ public final class ChecksumResults {
      *
      * @param index of the entry that asked for it
      */
-    public record Result(long index, RegionChecksum digest) {}
+    public record Result(long index, RegionChecksum checksum) {}
 
     /** The result of a check; not there before the replica comes to it. */
     public synchronized CompletableFuture<Result> get(long checkId) {
@@ -35,7 +35,7 @@ public final class ChecksumResults {
     }
 
     /** What comes of a check. Returns at once. */
-    void follow(long checkId, long index, CompletableFuture<RegionChecksum> computed) {
+    void track(long checkId, long index, CompletableFuture<RegionChecksum> computed) {
         CompletableFuture<Result> result = get(checkId);
         computed.whenComplete((digest, failure) -> {
             if (failure == null) {

@@ -23,14 +23,14 @@ import java.util.concurrent.CompletableFuture;
  */
 public final class RegionStateMachine implements StateMachine<ApplyResult> {
     private final KvStateMachine kv;
-    private final Description description;
+    private final DescriptorHolder description;
     private final ChecksumResults results;
     private final ChecksumWorker worker;
     private final long lastIndexAtStart;
     private final KvStateMachine.AdminHandler admin = new StoreAdminHandler();
 
     /** The region metadata that the replica's owner maintains. Updates are durable on return. */
-    public interface Description {
+    public interface DescriptorHolder {
         /** Returns the current metadata. Any thread. */
         Region current();
 
@@ -38,10 +38,10 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
         List<RaftPeer> peers();
 
         /** Adopts {@code next} if its epoch follows the current one. Apply thread only. */
-        void follow(Region next);
+        void applyDescriptor(Region next);
 
         /** Adopts the metadata of an installed snapshot if it is newer than the current one. */
-        void installed(byte[] description);
+        void installDescriptor(byte[] description);
     }
 
     /**
@@ -53,7 +53,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     public RegionStateMachine(
             StorageEngine engine,
             KvStateMachine kv,
-            Description description,
+            DescriptorHolder description,
             ChecksumResults results,
             ChecksumWorker worker) {
         this.kv = kv;
@@ -94,14 +94,14 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
 
     @Override
     public void onSnapshotInstalled(byte[] installed) {
-        description.installed(installed);
+        description.installDescriptor(installed);
     }
 
     private final class StoreAdminHandler implements KvStateMachine.AdminHandler {
         @Override
         public void updateRegion(Bytes descriptor) {
             try {
-                description.follow(Region.parseFrom(descriptor.unsafeArray()));
+                description.applyDescriptor(Region.parseFrom(descriptor.unsafeArray()));
             } catch (InvalidProtocolBufferException e) {
                 throw new DataCorruptionException(
                         "the Raft log of region "
@@ -117,7 +117,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
          */
         @Override
         public void computeHash(long checkId, long index) {
-            results.follow(
+            results.track(
                     checkId,
                     index,
                     Long.compareUnsigned(index, lastIndexAtStart) > 0

@@ -45,7 +45,7 @@ final class DiskStallDetector {
     }
 
     /** Never blocks. */
-    void look() {
+    void check() {
         long busyNanos = engine.replicas().busyWithLogsNanos();
         long now = System.nanoTime();
         if (busyNanos < HANGS_AFTER_NANOS || busyNanos < now - lookedNanos) { // it has worked since
@@ -59,7 +59,7 @@ final class DiskStallDetector {
         for (RegionPeer region : regions.all()) {
             long index = engine.appliedIndex(region.id());
             Long before = applied.putIfAbsent(region.id(), index);
-            if (region.leads() && before != null && before != index && mayAsk(region.id())) {
+            if (region.isLeader() && before != null && before != index && mayAsk(region.id())) {
                 log.warn("the disk hangs: region {} is left to another store", region.id());
                 Thread.ofVirtual().name("hand-over").start(() -> leave(region));
             }
@@ -78,9 +78,9 @@ final class DiskStallDetector {
 
     private void leave(RegionPeer region) {
         try {
-            changes.handOver(region);
+            changes.transferLeaderToAnyPeer(region);
         } catch (RuntimeException e) {
-            if (region.leads()) { // else it is only told late, since that waits for the disk
+            if (region.isLeader()) { // else it is only told late, since that waits for the disk
                 log.info("region {} stays: {}", region.id(), e.getMessage());
             }
         }

@@ -45,7 +45,7 @@ public final class HeartbeatScheduler implements AutoCloseable {
     /**
      * One more as soon as possible, besides those at intervals; many that come together are one.
      */
-    public void soon() {
+    public void trigger() {
         if (asked.compareAndSet(false, true)) {
             try {
                 thread.execute(() -> {

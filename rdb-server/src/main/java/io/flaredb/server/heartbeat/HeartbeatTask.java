@@ -107,11 +107,11 @@ public final class HeartbeatTask implements Runnable {
             onFatal.accept(e);
             throw e;
         }
-        disk.look();
+        disk.check();
         lookAfterRecords();
         // Not for a file or two: who has missed what they hold would need a copy of the region.
         if (engine.replicas().isOnReserve() && engine.replicas().hasLogsToCut()) {
-            regions.cutLogs();
+            regions.compactLogs();
         }
         tellOfStore();
         directory.update(placement.stores(self.clusterId()));
@@ -139,7 +139,7 @@ public final class HeartbeatTask implements Runnable {
                                 >= Math.min(LOOKING_AFTER_NANOS, rememberFor.toNanos())
                         || regions.all().stream()
                                 .anyMatch(region ->
-                                        region.leads() && !sizes.containsKey(region.id()));
+                                        region.isLeader() && !sizes.containsKey(region.id()));
         if (!isDue || !lookingAfter.compareAndSet(false, true)) {
             return;
         }
@@ -154,7 +154,7 @@ public final class HeartbeatTask implements Runnable {
     private void lookAfterThemNow() {
         try {
             forgetIdleWrites();
-            List<RegionPeer> led = regions.all().stream().filter(RegionPeer::leads).toList();
+            List<RegionPeer> led = regions.all().stream().filter(RegionPeer::isLeader).toList();
             Map<RegionId, Long> now = new HashMap<>();
             if (!led.isEmpty()) {
                 long[] bytes =
@@ -211,7 +211,7 @@ public final class HeartbeatTask implements Runnable {
     private void checkIsWhole(long told) {
         if (Long.compareUnsigned(engine.replicas().durableLogPosition(), told) < 0) {
             onFatal.accept(
-                    PdException.refused(
+                    PdException.rejected(
                             "store %s lacks what it has confirmed since it was started: the machine"
                                             .formatted(Long.toUnsignedString(self.storeId()))
                                     + " was put back to an earlier moment"));
@@ -225,7 +225,7 @@ public final class HeartbeatTask implements Runnable {
     private void forgetIdleWrites() {
         long beforeMillis = System.currentTimeMillis() - rememberFor.toMillis();
         for (RegionPeer region : regions.all()) {
-            if (region.leads()
+            if (region.isLeader()
                     && hasLedFor(rememberFor, region)
                     && region.stateMachine().sessions().idleSinceMillis() < beforeMillis) {
                 region.propose(new RaftCommand.ExpireSessions(beforeMillis))
@@ -246,7 +246,7 @@ public final class HeartbeatTask implements Runnable {
     }
 
     private void report(RegionPeer region, long term) {
-        ConfChangeCoordinator.describe(region);
+        ConfChangeCoordinator.syncDescriptor(region);
         RegionHeartbeatRequest request =
                 RegionHeartbeatRequest.newBuilder()
                         .setClusterId(self.clusterId())
@@ -260,7 +260,7 @@ public final class HeartbeatTask implements Runnable {
         try {
             answer = placement.regionHeartbeat(request);
         } catch (PdException e) {
-            if (!e.isRefusal()) {
+            if (!e.isRejection()) {
                 throw e;
             }
             refused(region, request.getRegion(), e);
@@ -322,7 +322,7 @@ public final class HeartbeatTask implements Runnable {
             return;
         }
         if (known.getPeersList().contains(peer.self())) {
-            peer.othersKnow(known);
+            peer.setPdDescriptor(known);
         } else {
             regions.remove(known, peer.self());
         }

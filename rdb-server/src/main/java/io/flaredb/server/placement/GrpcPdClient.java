@@ -136,9 +136,9 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
             case ALREADY_EXISTS ->
                     PdException.addressTaken(driver + " refuses: " + status.getDescription(), e);
             case FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND ->
-                    PdException.refused(driver + " refuses: " + status.getDescription(), e);
+                    PdException.rejected(driver + " refuses: " + status.getDescription(), e);
             case UNIMPLEMENTED ->
-                    PdException.notUnderstood(
+                    PdException.unsupported(
                             driver
                                     + " does not know this operation: is it another kind of server,"
                                     + " or an older one?",
@@ -155,12 +155,12 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
                     UNAVAILABLE,
                     DATA_LOSS,
                     UNAUTHENTICATED ->
-                    PdException.unreachable(driver + " " + happened(status), e);
+                    PdException.unreachable(driver + " " + describeFailure(status), e);
         };
     }
 
     /** In the words that clients have for it. */
-    static String happened(Status status) {
+    static String describeFailure(Status status) {
         for (Throwable t = status.getCause(); t != null; t = t.getCause()) {
             if (t instanceof UnknownHostException) {
                 return "cannot be reached: unknown host";

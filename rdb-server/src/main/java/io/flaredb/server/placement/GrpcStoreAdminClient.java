@@ -8,7 +8,7 @@ import io.flaredb.proto.region.FlareRegionGrpc;
 import io.flaredb.proto.region.FlareRegionGrpc.FlareRegionBlockingStub;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
-import io.flaredb.server.region.ChangeRefusedException;
+import io.flaredb.server.region.ChangeRejectedException;
 import io.flaredb.server.region.StoreAdminClient;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
@@ -72,14 +72,14 @@ public record GrpcStoreAdminClient(
                     FlareRegionGrpc.newBlockingStub(channel)
                             .withDeadlineAfter(CALL_SECONDS, TimeUnit.SECONDS));
         } catch (StatusRuntimeException e) {
-            throw new ChangeRefusedException(
+            throw new ChangeRejectedException(
                     "store %s at %s %s"
                             .formatted(
                                     Long.toUnsignedString(storeId),
                                     address,
                                     isAnswer(e.getStatus())
                                             ? "refuses: " + e.getStatus().getDescription()
-                                            : GrpcPdClient.happened(e.getStatus())),
+                                            : GrpcPdClient.describeFailure(e.getStatus())),
                     e);
         } finally {
             channel.shutdownNow();

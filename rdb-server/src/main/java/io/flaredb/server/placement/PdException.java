@@ -34,22 +34,22 @@ public final class PdException extends RuntimeException {
     }
 
     /** It answered no: trying again does not help. */
-    public static PdException refused(String message, Throwable cause) {
+    public static PdException rejected(String message, Throwable cause) {
         return new PdException(message, Kind.REFUSED, cause);
     }
 
     /** The same, concluded from an answer. */
-    public static PdException refused(String message) {
+    public static PdException rejected(String message) {
         return new PdException(message, Kind.REFUSED, null);
     }
 
     /** It is no placement driver, or one of another age: trying again does not help. */
-    public static PdException notUnderstood(String message, Throwable cause) {
+    public static PdException unsupported(String message, Throwable cause) {
         return new PdException(message, Kind.NOT_UNDERSTOOD, cause);
     }
 
     /** The same, told with what it is about in front. */
-    public PdException about(String subject) {
+    public PdException withPrefix(String subject) {
         return new PdException(subject + ": " + getMessage(), kind, this);
     }
 
@@ -59,12 +59,12 @@ public final class PdException extends RuntimeException {
     }
 
     /** Whether it has looked at the request, and answered no for good. */
-    public boolean isRefusal() {
+    public boolean isRejection() {
         return kind == Kind.REFUSED;
     }
 
     /** Whether the same request may be answered otherwise later. */
-    public boolean isWorthRepeating() {
+    public boolean isRetryable() {
         return switch (kind) {
             case UNREACHABLE, ADDRESS_TAKEN -> true;
             case REFUSED, NOT_UNDERSTOOD -> false;

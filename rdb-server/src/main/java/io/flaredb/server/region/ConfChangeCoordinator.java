@@ -26,8 +26,8 @@ import org.slf4j.LoggerFactory;
  * change is done; one at a time for each region. Thread-safe.
  *
  * <p>The Raft group's members are the truth. The descriptor that clients and the placement driver
- * see follows them through the log ({@link #describe}), whoever changed them and whoever leads
- * since.
+ * see follows them through the log ({@link #syncDescriptor}), whoever changed them and whoever
+ * leads since.
  */
 public final class ConfChangeCoordinator {
     private static final Logger log = LoggerFactory.getLogger(ConfChangeCoordinator.class);
@@ -85,11 +85,11 @@ public final class ConfChangeCoordinator {
      *
      * @throws RegionException NotLeader, ServerIsBusy
      * @throws IllegalArgumentException if the region has no peer there
-     * @throws ChangeRefusedException if the store does not answer
+     * @throws ChangeRejectedException if the store does not answer
      * @throws ChangeFailedException if that peer has not taken over; it may still
      */
     public void transferLeader(RegionPeer region, long storeId) {
-        region.checkLeads();
+        region.checkIsLeader();
         Peer to = requirePeer(region.descriptor(), storeId);
         // The group would refuse it too, but only after a pause in which writes are refused.
         alone(region, () -> transferLeader(region, to));
@@ -97,7 +97,7 @@ public final class ConfChangeCoordinator {
 
     private Peer transferLeader(RegionPeer region, Peer to) {
         if (!isAlive(region, to)) { // once asked to take over it could, whenever it wakes up
-            throw new ChangeRefusedException(
+            throw new ChangeRejectedException(
                     "store %s does not answer region %s's leader"
                             .formatted(Long.toUnsignedString(to.getStoreId()), region.id()),
                     null);
@@ -109,10 +109,10 @@ public final class ConfChangeCoordinator {
     /** With no write under way, as far as that can be waited for. */
     private void transfer(RegionPeer region, Supplier<CompletableFuture<Void>> transferring) {
         try {
-            region.beginHandOver(QUIET_LIMIT);
+            region.pauseProposals(QUIET_LIMIT);
             await(region, transferring.get(), electionTimeout.plus(TRANSFER_MARGIN));
         } finally {
-            region.endHandOver();
+            region.resumeProposals();
         }
     }
 
@@ -123,11 +123,11 @@ public final class ConfChangeCoordinator {
      * @return the region as it is then
      * @throws RegionException NotLeader, ServerIsBusy
      * @throws IllegalArgumentException if there is no such store
-     * @throws ChangeRefusedException if the store does not answer, or refuses
+     * @throws ChangeRejectedException if the store does not answer, or refuses
      * @throws ChangeFailedException if the store does not catch up
      */
     public Region addPeer(RegionPeer region, long storeId) {
-        region.checkLeads();
+        region.checkIsLeader();
         return alone(
                 region,
                 () -> {
@@ -160,12 +160,12 @@ public final class ConfChangeCoordinator {
     private static Region current(RegionPeer region) {
         List<Peer> voters =
                 ask(region, () -> region.group().voters()).stream()
-                        .map(PeerRegistry::wirePeer)
+                        .map(PeerRegistry::protoPeer)
                         .toList();
         CompletableFuture<Region> described =
-                region.described(
+                region.awaitDescriptor(
                         now -> isSame(voters, now.getPeersList()) && !region.isMembershipAssumed());
-        describe(region);
+        syncDescriptor(region);
         try {
             return described.get(CURRENT_LIMIT.toMillis(), TimeUnit.MILLISECONDS);
         } catch (TimeoutException e) {
@@ -219,7 +219,7 @@ public final class ConfChangeCoordinator {
         try {
             others.createReplica(before, joining);
             return true;
-        } catch (ChangeRefusedException | IllegalArgumentException e) {
+        } catch (ChangeRejectedException | IllegalArgumentException e) {
             return false;
         }
     }
@@ -231,11 +231,11 @@ public final class ConfChangeCoordinator {
      * @return the region as it is then
      * @throws RegionException NotLeader, ServerIsBusy
      * @throws IllegalArgumentException if it is the only replica
-     * @throws ChangeRefusedException if too many of the others do not answer
+     * @throws ChangeRejectedException if too many of the others do not answer
      * @throws ChangeFailedException if that is not agreed upon
      */
     public Region removePeer(RegionPeer region, long storeId) {
-        region.checkLeads();
+        region.checkIsLeader();
         return alone(
                 region,
                 () -> {
@@ -251,7 +251,7 @@ public final class ConfChangeCoordinator {
                     }
                     if (gone.equals(region.self())) {
                         checkMajorityStays(region, before, gone);
-                        handOver(region);
+                        transferLeaderToAnyPeer(region);
                         throw RegionErrors.notLeader(region, region.state().leader());
                     }
                     boolean answers = isAlive(region, gone);
@@ -283,7 +283,7 @@ public final class ConfChangeCoordinator {
                         .toList();
         int rest = before.getPeersCount() - 1;
         if (rest - silent.size() <= rest / 2) {
-            throw new ChangeRefusedException(
+            throw new ChangeRejectedException(
                     ("region %s would have no majority without its replica on store %s, as these"
                                     + " stores do not answer: %s. Remove the replicas there first, or"
                                     + " wait until they answer")
@@ -319,7 +319,7 @@ public final class ConfChangeCoordinator {
      * @throws RegionException NotLeader
      * @throws ChangeFailedException if nobody took over within an election timeout
      */
-    public void handOver(RegionPeer region) {
+    public void transferLeaderToAnyPeer(RegionPeer region) {
         transfer(region, () -> region.group().transferLeadership());
     }
 
@@ -328,16 +328,16 @@ public final class ConfChangeCoordinator {
      * leaders begin at one store: whoever was elected first hands over to the first of them, if
      * that answers. It gives up soon, since it takes no writes while it tries.
      */
-    public void beginAtFirstPeer(RegionPeer region) {
+    public void transferToPreferredLeader(RegionPeer region) {
         Region descriptor = region.descriptor();
         Peer first = descriptor.getPeers(0);
         boolean isNew =
                 region.state().term() == FIRST_TERM
                         && descriptor.getEpoch().getConfVersion() == FIRST_CONF_VERSION;
-        if (isNew && !first.equals(region.self()) && region.countBeginning() <= BEGINNINGS) {
+        if (isNew && !first.equals(region.self()) && region.countInitialTransfer() <= BEGINNINGS) {
             try {
                 transferLeader(region, first.getStoreId());
-            } catch (RegionException | ChangeRefusedException | ChangeFailedException e) {
+            } catch (RegionException | ChangeRejectedException | ChangeFailedException e) {
                 log.debug("region {} stays where it is", region.id(), e);
             }
         }
@@ -351,12 +351,12 @@ public final class ConfChangeCoordinator {
      * new members only whether it still leads; the rest of the old ones could have another leader.
      *
      * @throws RegionException NotLeader, ServerIsBusy
-     * @throws ChangeRefusedException if the new store does not answer or refuses, or too many of
+     * @throws ChangeRejectedException if the new store does not answer or refuses, or too many of
      *     those who would stay do not answer
      * @throws ChangeFailedException if the new store does not catch up, or that is not agreed upon
      */
     public void replace(RegionPeer region, ReplacePeer replace) {
-        region.checkLeads();
+        region.checkIsLeader();
         alone(
                 region,
                 () -> {
@@ -376,13 +376,13 @@ public final class ConfChangeCoordinator {
      * Makes the descriptor say who the members are, if it does not. To be called whenever leader or
      * members have changed; does nothing where this replica does not lead.
      */
-    public static void describe(RegionPeer region) {
+    public static void syncDescriptor(RegionPeer region) {
         Region now = region.descriptor();
-        if (!region.leads()) {
+        if (!region.isLeader()) {
             return;
         }
         List<Peer> members =
-                region.group().members().voters().stream().map(PeerRegistry::wirePeer).toList();
+                region.group().members().voters().stream().map(PeerRegistry::protoPeer).toList();
         boolean described = isSame(members, now.getPeersList()) && !region.isMembershipAssumed();
         if (members.isEmpty() || described) {
             return;
@@ -402,8 +402,8 @@ public final class ConfChangeCoordinator {
     }
 
     private static Region awaitDescribed(RegionPeer region, Predicate<Region> until) {
-        CompletableFuture<Region> described = region.described(until);
-        describe(region);
+        CompletableFuture<Region> described = region.awaitDescriptor(until);
+        syncDescriptor(region);
         return await(region, described, DESCRIBE_LIMIT);
     }
 
@@ -412,7 +412,7 @@ public final class ConfChangeCoordinator {
      * until that has ended.
      */
     private static <T> T alone(RegionPeer region, Supplier<T> change) {
-        if (!region.beginChange()) {
+        if (!region.tryBeginChange()) {
             throw RegionErrors.serverIsBusy(BUSY_BACKOFF);
         }
         try {

@@ -57,7 +57,7 @@ public final class PeerRegistry {
         private static final long BEGINNING_NANOS = TimeUnit.MINUTES.toNanos(1);
 
         long bytesToCome() {
-            boolean lacksRecords = peer.isMembershipAssumed() && peer.installations() == 0;
+            boolean lacksRecords = peer.isMembershipAssumed() && peer.snapshotInstallCount() == 0;
             boolean begins = System.nanoTime() - sinceNanos < BEGINNING_NANOS;
             return lacksRecords && (begins || peer.state().leader() != null) ? bytes : 0;
         }
@@ -132,7 +132,7 @@ public final class PeerRegistry {
      * Cuts the logs of all replicas as far as what is applied goes, soon. Where nothing is written
      * that would never come about by itself, and each time frees what the one before has cut off.
      */
-    public void cutLogs() {
+    public void compactLogs() {
         for (RegionPeer peer : peers.values()) {
             cutLog(peer)
                     .whenComplete((done, failure) -> {
@@ -159,12 +159,12 @@ public final class PeerRegistry {
      * @param self the new peer
      * @param sizeBytes of the region's records, about
      * @throws IllegalArgumentException if this store cannot hold it
-     * @throws ChangeRefusedException if the stored replicas have not started yet, one of which may
+     * @throws ChangeRejectedException if the stored replicas have not started yet, one of which may
      *     be the region's, or the store is stopping, or has no room for the records
      */
     public synchronized void create(Region region, Peer self, long sizeBytes) {
         if (!running) {
-            throw new ChangeRefusedException("this store is starting or stopping", null);
+            throw new ChangeRejectedException("this store is starting or stopping", null);
         }
         if (self.getStoreId() != storeId) {
             throw new IllegalArgumentException(
@@ -204,7 +204,7 @@ public final class PeerRegistry {
         try {
             engine.replicas().refuseUnlessRoomFor(sizeBytes + othersBytes);
         } catch (NotWritableException e) {
-            throw new ChangeRefusedException(String.valueOf(e.getMessage()), e);
+            throw new ChangeRejectedException(String.valueOf(e.getMessage()), e);
         }
         FailPoint.CREATING.reached();
         engine.putRegion(made.id(), made.descriptor().toByteArray());
@@ -241,7 +241,7 @@ public final class PeerRegistry {
      * does not name it may only be behind that.
      */
     private static boolean votes(RegionPeer known, Region region) {
-        return known.lastMembersOfGroup().contains(raftPeer(known.self()))
+        return known.committedVoters().contains(raftPeer(known.self()))
                 && compareConfVersions(region, known.descriptor()) <= 0;
     }
 
@@ -284,10 +284,11 @@ public final class PeerRegistry {
                         ? new RaftConfiguration(peer.peers())
                         : RaftConfiguration.UNKNOWN;
         RegionStateMachine machine =
-                new RegionStateMachine(engine, peer.stateMachine(), peer, peer.checks(), digests);
+                new RegionStateMachine(
+                        engine, peer.stateMachine(), peer, peer.checksums(), digests);
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);
-        peer.started(group, () -> soon("region-removal", () -> removed(peer)));
+        peer.onStarted(group, () -> soon("region-removal", () -> removed(peer)));
         group.addListener(
                 new GroupListener() {
                     @Override
@@ -355,7 +356,7 @@ public final class PeerRegistry {
         return new io.flaredb.raft.RaftPeer(peer.getStoreId(), peer.getId());
     }
 
-    static Peer wirePeer(io.flaredb.raft.RaftPeer peer) {
+    static Peer protoPeer(io.flaredb.raft.RaftPeer peer) {
         return Peer.newBuilder().setId(peer.peerId()).setStoreId(peer.storeId()).build();
     }
 

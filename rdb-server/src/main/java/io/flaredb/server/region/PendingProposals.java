@@ -56,8 +56,8 @@ final class PendingProposals {
         }
     }
 
-    /** See {@link RegionPeer#beginHandOver}. */
-    void beginHandOver(Duration limit) {
+    /** See {@link RegionPeer#pauseProposals}. */
+    void pause(Duration limit) {
         handingOver.incrementAndGet();
         long deadlineNanos = System.nanoTime() + limit.toNanos();
         while (proposed.get() > 0 && System.nanoTime() - deadlineNanos < 0) {
@@ -65,7 +65,7 @@ final class PendingProposals {
         }
     }
 
-    void endHandOver() {
+    void resume() {
         handingOver.decrementAndGet();
     }
 }

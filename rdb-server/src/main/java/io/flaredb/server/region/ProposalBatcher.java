@@ -89,12 +89,12 @@ final class ProposalBatcher {
 
     private void drain() {
         woken.set(false); // before looking: who comes later wakes again
-        while (!waiting.isEmpty() && inStore.begin(this)) {
+        while (!waiting.isEmpty() && inStore.tryAcquire(this)) {
             propose();
         }
         if (needsTurn() && turnComes.compareAndSet(false, true)) {
             try {
-                inStore.takeTurn(this::takeTurn);
+                inStore.schedule(this::takeTurn);
             } catch (Error e) {
                 turnComes.set(false);
                 throw e;
@@ -104,20 +104,20 @@ final class ProposalBatcher {
 
     /** Whether something waits, and is not left to the end of an entry of the region. */
     private boolean needsTurn() {
-        return !waiting.isEmpty() && (underWay.get() == 0 || inStore.hasTime());
+        return !waiting.isEmpty() && (underWay.get() == 0 || inStore.hasCapacity());
     }
 
     private void takeTurn() {
         turnComes.set(false); // before looking, as above
         while (needsTurn()) {
-            inStore.beginInTurn(this);
+            inStore.acquire(this);
             propose();
         }
     }
 
     private void end() {
         underWay.decrementAndGet();
-        inStore.end();
+        inStore.release();
     }
 
     /** Whether it was not proposed yet, and is not any more. */

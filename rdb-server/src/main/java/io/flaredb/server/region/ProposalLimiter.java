@@ -19,12 +19,12 @@ final class ProposalLimiter {
     private static final int MOST = 4;
 
     /** Entries of one region in a row, after which it is taken for the only one in use. */
-    static final int IN_A_ROW = 8;
+    static final int SOLE_WRITER_THRESHOLD = 8;
 
     private final Executor turns;
 
     @GuardedBy("this")
-    private int entries;
+    private int inFlight;
 
     @GuardedBy("this")
     private int waitingTurns;
@@ -49,27 +49,27 @@ final class ProposalLimiter {
      * Whether a region may have one more under way at once: it has the store to itself, which has
      * time for it, and none waits for its turn. Then it counts.
      */
-    synchronized boolean begin(ProposalBatcher region) {
+    synchronized boolean tryAcquire(ProposalBatcher region) {
         boolean isAlone = latest == null || (latest == region && untilAlone == 0);
-        if (!isAlone || !hasTime() || waitingTurns > 0) {
+        if (!isAlone || !hasCapacity() || waitingTurns > 0) {
             return false;
         }
-        beginInTurn(region);
+        acquire(region);
         return true;
     }
 
     /** Whether a region that has one under way may have another. */
-    synchronized boolean hasTime() {
-        return entries < MOST;
+    synchronized boolean hasCapacity() {
+        return inFlight < MOST;
     }
 
     /**
      * Lets a region propose that may not at once. It waits for a thread, which may have to write
      * and sync entries of others first, but needs none of them committed.
      *
-     * @param proposing calls {@link #beginInTurn} for an entry
+     * @param proposing calls {@link #acquire} for an entry
      */
-    void takeTurn(Runnable proposing) {
+    void schedule(Runnable proposing) {
         addWaitingTurns(1);
         turns.execute(() -> {
             addWaitingTurns(-1);
@@ -81,20 +81,20 @@ final class ProposalLimiter {
         waitingTurns += more;
     }
 
-    synchronized void beginInTurn(ProposalBatcher region) {
+    synchronized void acquire(ProposalBatcher region) {
         if (latest != null && latest != region) {
-            untilAlone = IN_A_ROW;
+            untilAlone = SOLE_WRITER_THRESHOLD;
         }
         untilAlone = Math.max(0, untilAlone - 1);
         latest = region;
-        entries++;
+        inFlight++;
     }
 
-    synchronized void end() {
-        entries--;
+    synchronized void release() {
+        inFlight--;
     }
 
-    synchronized int entries() {
-        return entries;
+    synchronized int inFlight() {
+        return inFlight;
     }
 }

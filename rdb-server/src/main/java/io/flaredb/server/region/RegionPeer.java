@@ -38,7 +38,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Its range and its own peer never change; its descriptor follows the region's log.
  */
-public final class RegionPeer implements RegionStateMachine.Description {
+public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private static final Duration INSTALLING_BACKOFF = Duration.ofMillis(500);
 
     private final StorageEngine engine;
@@ -46,12 +46,12 @@ public final class RegionPeer implements RegionStateMachine.Description {
     private final KeyRange range;
     private final Peer self;
     private final KvStateMachine stateMachine;
-    private final ChecksumResults checks = new ChecksumResults();
+    private final ChecksumResults checksums = new ChecksumResults();
     private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
     private final AtomicBoolean changing = new AtomicBoolean();
     private final PendingProposals accepted = new PendingProposals(this);
     private final AtomicInteger beginnings = new AtomicInteger();
-    private final AtomicLong installations = new AtomicLong();
+    private final AtomicLong snapshotInstallCount = new AtomicLong();
     private final ProposalBatcher proposals;
     private final ReadIndexBatcher readIndexRounds =
             new ReadIndexBatcher(() -> askForReadIndex(Consistency.READ_INDEX));
@@ -133,8 +133,8 @@ public final class RegionPeer implements RegionStateMachine.Description {
     }
 
     /** The checksums this replica was asked for. */
-    public ChecksumResults checks() {
-        return checks;
+    public ChecksumResults checksums() {
+        return checksums;
     }
 
     /** What this replica knows about its group. */
@@ -146,7 +146,7 @@ public final class RegionPeer implements RegionStateMachine.Description {
     }
 
     /** Whether this replica takes writes and linearizable reads. */
-    public boolean leads() {
+    public boolean isLeader() {
         return state().role() == GroupState.Role.LEADER;
     }
 
@@ -205,7 +205,7 @@ public final class RegionPeer implements RegionStateMachine.Description {
      *
      * @return fails if it does not come to that within some seconds, or nobody leads
      */
-    public CompletableFuture<Long> caughtUp() {
+    public CompletableFuture<Long> awaitCatchUp() {
         return group().readIndex(Consistency.READ_INDEX);
     }
 
@@ -230,7 +230,7 @@ public final class RegionPeer implements RegionStateMachine.Description {
     }
 
     /** The group's voters as of the last change that is known to be committed; may be none. */
-    List<io.flaredb.raft.RaftPeer> lastMembersOfGroup() {
+    List<io.flaredb.raft.RaftPeer> committedVoters() {
         RaftGroup<ApplyResult> running = group;
         return running == null ? List.of() : running.members().voters();
     }
@@ -238,7 +238,7 @@ public final class RegionPeer implements RegionStateMachine.Description {
     /**
      * @param whenRemoved told when the log says that this peer is a member no more
      */
-    void started(RaftGroup<ApplyResult> running, Runnable whenRemoved) {
+    void onStarted(RaftGroup<ApplyResult> running, Runnable whenRemoved) {
         onRemoved = whenRemoved;
         group = running;
         if (!descriptor.getPeersList().contains(self)) { // its log has said so in the meantime
@@ -258,23 +258,23 @@ public final class RegionPeer implements RegionStateMachine.Description {
     /**
      * Takes no more proposals for the time being, so that leadership can change while none is under
      * way: their fate would be unknown. Waits for those that were accepted, as long as {@code
-     * limit} at most. To be followed by {@link #endHandOver}.
+     * limit} at most. To be followed by {@link #resumeProposals}.
      */
-    void beginHandOver(Duration limit) {
-        accepted.beginHandOver(limit);
+    void pauseProposals(Duration limit) {
+        accepted.pause(limit);
     }
 
-    void endHandOver() {
-        accepted.endHandOver();
+    void resumeProposals() {
+        accepted.resume();
     }
 
     /** How often the leader of the new region has tried to let another one begin, with this. */
-    int countBeginning() {
+    int countInitialTransfer() {
         return beginnings.incrementAndGet();
     }
 
     /** Begins a change of members, of which there is one at a time; false: one is under way. */
-    boolean beginChange() {
+    boolean tryBeginChange() {
         return changing.compareAndSet(false, true);
     }
 
@@ -283,7 +283,7 @@ public final class RegionPeer implements RegionStateMachine.Description {
     }
 
     /** The first descriptor from now on that fulfils a condition; who gives up cancels it. */
-    CompletableFuture<Region> described(Predicate<Region> until) {
+    CompletableFuture<Region> awaitDescriptor(Predicate<Region> until) {
         Waiter waiter = new Waiter(until, new CompletableFuture<>());
         waiters.add(waiter);
         waiter.done().whenComplete((now, failure) -> waiters.remove(waiter));
@@ -304,23 +304,23 @@ public final class RegionPeer implements RegionStateMachine.Description {
     }
 
     /** How often the replica's records were replaced as a whole. To be taken before a read. */
-    public long installations() {
-        return installations.get();
+    public long snapshotInstallCount() {
+        return snapshotInstallCount.get();
     }
 
     /**
      * Refuses the answer of a read if records may have been missing from it: they were being
      * replaced or removed. To be called after the read.
      *
-     * @param before {@link #installations} then
+     * @param before {@link #snapshotInstallCount} then
      * @throws RegionException RegionNotFound, ServerIsBusy
      */
-    public void checkHadAllRecords(long before) {
+    public void checkDataUnchanged(long before) {
         boolean installing = engine.replicas().isInstalling(id); // first: it ends by being counted
         if (removed) {
             throw RegionErrors.regionNotFound(id.value());
         }
-        if (installing || installations.get() != before) {
+        if (installing || snapshotInstallCount.get() != before) {
             throw RegionErrors.serverIsBusy(INSTALLING_BACKOFF);
         }
     }
@@ -359,12 +359,12 @@ public final class RegionPeer implements RegionStateMachine.Description {
     }
 
     /** Takes note of a newer descriptor that has not come here by way of the log. */
-    public void othersKnow(Region newer) {
+    public void setPdDescriptor(Region newer) {
         elsewhere = newer;
     }
 
     @Override
-    public void follow(Region next) {
+    public void applyDescriptor(Region next) {
         RegionEpoch now = descriptor.getEpoch();
         RegionEpoch then = next.getEpoch();
         if (then.getConfVersion() != now.getConfVersion() + 1
@@ -379,8 +379,8 @@ public final class RegionPeer implements RegionStateMachine.Description {
     }
 
     @Override
-    public void installed(byte[] description) {
-        installations.incrementAndGet();
+    public void installDescriptor(byte[] description) {
+        snapshotInstallCount.incrementAndGet();
         Region next = parse(id, description);
         if (Long.compareUnsigned(
                         next.getEpoch().getConfVersion(), descriptor.getEpoch().getConfVersion())
@@ -411,7 +411,7 @@ public final class RegionPeer implements RegionStateMachine.Description {
      *
      * @throws RegionException NotLeader
      */
-    public void checkLeads() {
+    public void checkIsLeader() {
         GroupState state = state();
         if (state.role() != GroupState.Role.LEADER) {
             throw RegionErrors.notLeader(this, state.leader());

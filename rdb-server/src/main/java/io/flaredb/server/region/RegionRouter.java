@@ -50,7 +50,7 @@ public final class RegionRouter {
      */
     public RegionPeer leader(RegionContext target) {
         RegionPeer peer = replica(target);
-        peer.checkLeads(); // first, because a lagging follower has a stale epoch
+        peer.checkIsLeader(); // first, because a lagging follower has a stale epoch
         peer.checkEpoch(target.getRegionEpoch());
         return peer;
     }

@@ -13,7 +13,7 @@ public interface StoreAdminClient {
      *
      * @param region as it is, without the peer
      * @throws IllegalArgumentException if there is no such store
-     * @throws ChangeRefusedException if it does not answer or refuses
+     * @throws ChangeRejectedException if it does not answer or refuses
      */
     void createReplica(Region region, Peer peer);
 
@@ -22,7 +22,7 @@ public interface StoreAdminClient {
      *
      * @param region as it is, without the peer
      * @throws IllegalArgumentException if there is no such store
-     * @throws ChangeRefusedException if it does not answer or refuses
+     * @throws ChangeRejectedException if it does not answer or refuses
      */
     void destroyReplica(Region region, Peer peer);
 }

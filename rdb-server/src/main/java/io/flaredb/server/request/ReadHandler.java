@@ -53,7 +53,7 @@ final class ReadHandler {
         try {
             region = router.leader(target);
             read.scope().checkWithin(region);
-            installations = region.installations();
+            installations = region.snapshotInstallCount();
             readIndex = awaitReadIndex(region, read.retainedBytes());
         } catch (RuntimeException e) {
             request.fail(e);
@@ -81,7 +81,7 @@ final class ReadHandler {
         if (readIndex.isDone()) {
             return readIndex;
         }
-        pool.hold(retainedBytes);
+        pool.reserve(retainedBytes);
         return readIndex.whenComplete((_, _) -> pool.release(retainedBytes));
     }
 
@@ -153,7 +153,7 @@ final class ReadHandler {
         RegionPeer region = router.replica(target);
         region.checkIsMember();
         read.scope().checkWithin(region);
-        return readIntact(region, region.installations(), read);
+        return readIntact(region, region.snapshotInstallCount(), read);
     }
 
     /**
@@ -162,7 +162,7 @@ final class ReadHandler {
      */
     private static <R> R readIntact(RegionPeer region, long installations, Read<R> read) {
         R response = read.read().apply(region.range());
-        region.checkHadAllRecords(installations);
+        region.checkDataUnchanged(installations);
         return response;
     }
 }

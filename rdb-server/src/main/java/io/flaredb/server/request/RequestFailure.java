@@ -6,7 +6,7 @@ import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.server.apply.ConsistencyCheckException;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.ChangeFailedException;
-import io.flaredb.server.region.ChangeRefusedException;
+import io.flaredb.server.region.ChangeRejectedException;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.storage.DataCorruptionException;
@@ -65,7 +65,7 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
                 switch (cause) {
                     case IllegalArgumentException _ -> Code.INVALID_ARGUMENT;
                     // A configuration change calls PD only before it starts.
-                    case ChangeRefusedException _, PdException _ -> Code.FAILED_PRECONDITION;
+                    case ChangeRejectedException _, PdException _ -> Code.FAILED_PRECONDITION;
                     case ChangeFailedException _, ConsistencyCheckException _ -> Code.UNAVAILABLE;
                     case RaftOutcomeUnknownException _, WriteFailedException _ -> Code.UNKNOWN;
                     case DataCorruptionException _ -> Code.DATA_LOSS;

@@ -137,9 +137,9 @@ public final class RegionService extends FlareRegionImplBase {
                     var result = awaitCheck(region, request.getCheckId(), deadline);
                     return GetHashResponse.newBuilder()
                             .setIndex(result.index())
-                            .setChecksum(result.digest().checksum())
-                            .setRawKeys(result.digest().rawRecords())
-                            .setCasKeys(result.digest().casRecords())
+                            .setChecksum(result.checksum().checksum())
+                            .setRawKeys(result.checksum().rawRecords())
+                            .setCasKeys(result.checksum().casRecords())
                             .build();
                 });
     }
@@ -152,7 +152,7 @@ public final class RegionService extends FlareRegionImplBase {
                         ? TimeUnit.MINUTES.toNanos(CHECK_MINUTES)
                         : deadline.timeRemaining(TimeUnit.NANOSECONDS);
         try {
-            return region.checks().get(checkId).get(nanos, TimeUnit.NANOSECONDS);
+            return region.checksums().get(checkId).get(nanos, TimeUnit.NANOSECONDS);
         } catch (TimeoutException e) {
             throw new ConsistencyCheckException(
                     "the replica has not come to the check in time, or not to its end");

@@ -22,7 +22,7 @@ class ReadPoolTest {
             pool.submit(done::incrementAndGet);
         }
 
-        pool.finish(Duration.ofSeconds(30));
+        pool.drain(Duration.ofSeconds(30));
 
         assertThat(done).hasValue(reads);
         assertThatThrownBy(() -> pool.submit(done::incrementAndGet))
@@ -37,7 +37,7 @@ class ReadPoolTest {
         }
         pool.submit(done::incrementAndGet);
 
-        pool.finish(Duration.ofMillis(1));
+        pool.drain(Duration.ofMillis(1));
 
         disk.countDown();
         pool.close(); // waits for those that had begun
@@ -50,7 +50,7 @@ class ReadPoolTest {
         for (int i = 0; i < ReadLimits.DEFAULT.threads(); i++) {
             pool.submit(() -> awaitUninterruptibly(disk));
         }
-        int half = (int) (ReadLimits.DEFAULT.maxWaitingBytes() / 2);
+        int half = (int) (ReadLimits.DEFAULT.maxQueuedBytes() / 2);
         pool.submit(done::incrementAndGet, half);
 
         assertThatThrownBy(() -> pool.submit(done::incrementAndGet, half))

@@ -12,36 +12,36 @@ class RequestMemoryBudgetTest {
     @Test
     void boundsTheNumberOfSmallWrites() {
         int writes = 0;
-        while (backlog.enter(100)) {
+        while (backlog.tryReserve(100)) {
             writes++;
         }
 
         assertThat(writes).isBetween(20_000, 40_000);
         for (int i = 0; i < writes; i++) {
             assertThat(backlog.isEmpty()).isFalse();
-            backlog.leave(100);
+            backlog.release(100);
         }
         assertThat(backlog.isEmpty()).isTrue();
     }
 
     @Test
     void takesALargeWriteIfNothingElseWaits() {
-        assertThat(backlog.enter(2 * MAX_BYTES)).isTrue();
-        assertThat(backlog.enter(1)).isFalse();
-        backlog.leave(2 * MAX_BYTES);
+        assertThat(backlog.tryReserve(2 * MAX_BYTES)).isTrue();
+        assertThat(backlog.tryReserve(1)).isFalse();
+        backlog.release(2 * MAX_BYTES);
 
-        assertThat(backlog.enter(1)).isTrue();
+        assertThat(backlog.tryReserve(1)).isTrue();
     }
 
     @Test
     void takesNothingOnceItIsClosedAndBecomesEmpty() {
-        assertThat(backlog.enter(100)).isTrue();
+        assertThat(backlog.tryReserve(100)).isTrue();
         backlog.close();
 
-        assertThat(backlog.enter(100)).isFalse();
+        assertThat(backlog.tryReserve(100)).isFalse();
         assertThat(backlog.isEmpty()).isFalse();
-        backlog.leave(100);
+        backlog.release(100);
         assertThat(backlog.isEmpty()).isTrue();
-        assertThat(backlog.enter(100)).isFalse();
+        assertThat(backlog.tryReserve(100)).isFalse();
     }
 }

@@ -91,7 +91,7 @@ class RegionStateMachineTest {
         return new RaftCommand.Write(command);
     }
 
-    private static final class NoDescription implements RegionStateMachine.Description {
+    private static final class NoDescription implements RegionStateMachine.DescriptorHolder {
         @Override
         public Region current() {
             return Region.getDefaultInstance();
@@ -103,9 +103,9 @@ class RegionStateMachineTest {
         }
 
         @Override
-        public void follow(Region next) {}
+        public void applyDescriptor(Region next) {}
 
         @Override
-        public void installed(byte[] description) {}
+        public void installDescriptor(byte[] description) {}
     }
 }

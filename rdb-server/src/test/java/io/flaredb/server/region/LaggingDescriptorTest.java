@@ -32,7 +32,7 @@ class LaggingDescriptorTest {
                         @Override
                         public void createReplica(Region region, Peer peer) {
                             made.add(peer);
-                            throw new ChangeRefusedException("not in this test", null);
+                            throw new ChangeRejectedException("not in this test", null);
                         }
 
                         @Override
@@ -48,7 +48,7 @@ class LaggingDescriptorTest {
         stores.start(1);
         stores.start(2);
         RegionPeer leader = stores.leader();
-        leader.beginHandOver(Duration.ZERO); // nothing is proposed: neither are descriptors
+        leader.pauseProposals(Duration.ZERO); // nothing is proposed: neither are descriptors
         stores.node(2).router().createReplica(stores.clusterId(), leader.descriptor(), VOTER, 0);
         await().atMost(TestStores.DEADLINE)
                 .until(() -> isDone(leader.group().addPeer(PeerRegistry.raftPeer(VOTER))));
@@ -65,7 +65,7 @@ class LaggingDescriptorTest {
         RegionPeer leader = stores.leader();
         CompletableFuture<Region> adding =
                 CompletableFuture.supplyAsync(() -> changes.addPeer(leader, VOTER.getStoreId()));
-        leader.endHandOver();
+        leader.resumeProposals();
 
         assertThat(adding)
                 .succeedsWithin(TestStores.DEADLINE)
@@ -81,7 +81,7 @@ class LaggingDescriptorTest {
                         RegionException.class,
                         e -> assertThat(e.error().hasServerIsBusy()).isTrue());
         assertThat(made).isEmpty();
-        leader.endHandOver();
+        leader.resumeProposals();
     }
 
     @Test
@@ -90,8 +90,8 @@ class LaggingDescriptorTest {
         assertThatThrownBy(voter::checkIsMember).isInstanceOf(RegionException.class);
 
         RegionPeer leader = stores.leader();
-        leader.endHandOver();
-        ConfChangeCoordinator.describe(leader);
+        leader.resumeProposals();
+        ConfChangeCoordinator.syncDescriptor(leader);
         await().atMost(TestStores.DEADLINE)
                 .ignoreException(RegionException.class)
                 .untilAsserted(voter::checkIsMember);
@@ -112,7 +112,7 @@ class LaggingDescriptorTest {
                         stores.node(2).router().destroyReplica(stores.clusterId(), before, VOTER))
                 .isInstanceOf(IllegalArgumentException.class);
         assertThat(stores.node(2).regions()).containsExactly(voter);
-        stores.leader().endHandOver();
+        stores.leader().resumeProposals();
     }
 
     @Test
@@ -122,14 +122,14 @@ class LaggingDescriptorTest {
         RegionPeer old = stores.leader();
         await().atMost(TestStores.DEADLINE)
                 .until(() ->
-                        !old.leads()
+                        !old.isLeader()
                                 || isDone(
                                         old.group()
                                                 .transferLeadership(PeerRegistry.raftPeer(VOTER))));
 
         await().atMost(TestStores.DEADLINE)
-                .until(() -> stores.known().getPeersList().contains(VOTER));
-        assertThat(stores.known().getEpoch().getConfVersion()).isEqualTo(2);
+                .until(() -> stores.pdDescriptor().getPeersList().contains(VOTER));
+        assertThat(stores.pdDescriptor().getEpoch().getConfVersion()).isEqualTo(2);
     }
 
     /** To be asked for again if not: the stores may not have found each other yet. */

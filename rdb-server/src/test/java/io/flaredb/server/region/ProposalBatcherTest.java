@@ -186,7 +186,7 @@ class ProposalBatcherTest {
     @Test
     void aRegionThatIsTheOnlyOneInUseAgainWaitsForNoTurn() {
         writeAlone(new ProposalBatcher(this::propose, inStore));
-        for (int i = 0; i < ProposalLimiter.IN_A_ROW; i++) {
+        for (int i = 0; i < ProposalLimiter.SOLE_WRITER_THRESHOLD; i++) {
             assertThat(writeAlone(proposals)).as("turns of write %d", i).isEqualTo(1);
         }
 
@@ -225,7 +225,7 @@ class ProposalBatcherTest {
         turns.remove().run();
         runSoon();
         assertThat(all).allMatch(CompletableFuture::isCompletedExceptionally);
-        assertThat(inStore.entries()).isEqualTo(4);
+        assertThat(inStore.inFlight()).isEqualTo(4);
     }
 
     @Test
@@ -237,7 +237,7 @@ class ProposalBatcherTest {
         outcomes.get(0).complete(swapped(1));
         outcomes.get(1).completeExceptionally(new IllegalStateException("no leader"));
 
-        assertThat(inStore.entries()).isZero();
+        assertThat(inStore.inFlight()).isZero();
     }
 
     @Test
@@ -263,7 +263,7 @@ class ProposalBatcherTest {
         runSoon();
 
         assertThat(all).allMatch(CompletableFuture::isCompletedExceptionally);
-        assertThat(inStore.entries()).isZero();
+        assertThat(inStore.inFlight()).isZero();
     }
 
     @Test

@@ -87,11 +87,11 @@ class RegionPeerTest {
     @Test
     void followsADescriptorOnlyFromTheEpochBefore() {
         Region next = withPeers(2, 70, 71);
-        peer.follow(withPeers(3, 70, 72));
+        peer.applyDescriptor(withPeers(3, 70, 72));
         assertThat(peer.descriptor()).isEqualTo(FROM_B_TO_D);
-        peer.follow(next);
+        peer.applyDescriptor(next);
         assertThat(peer.descriptor()).isEqualTo(next);
-        peer.follow(withPeers(2, 70, 73));
+        peer.applyDescriptor(withPeers(2, 70, 73));
         assertThat(peer.descriptor()).isEqualTo(next);
         assertThat(engine.regions().get(peer.id())).isEqualTo(next.toByteArray());
     }
@@ -99,27 +99,27 @@ class RegionPeerTest {
     @Test
     void staysAPeerWhenInstalledRecordsDoNotKnowItYet() {
         Region there = withPeers(4, 71, 72);
-        peer.installed(there.toByteArray());
+        peer.installDescriptor(there.toByteArray());
         assertThat(peer.descriptor().getEpoch()).isEqualTo(there.getEpoch());
         assertThat(peer.descriptor().getPeersList()).contains(peer.self());
-        peer.installed(withPeers(3, 70).toByteArray());
+        peer.installDescriptor(withPeers(3, 70).toByteArray());
         assertThat(peer.descriptor().getEpoch()).isEqualTo(there.getEpoch());
     }
 
     @Test
     void assumesThatItIsAMemberUntilADescriptorSaysSo() {
-        peer.installed(withPeers(4, 71, 72).toByteArray());
+        peer.installDescriptor(withPeers(4, 71, 72).toByteArray());
         assertThat(peer.isMembershipAssumed()).isTrue();
-        peer.follow(withPeers(5, 70, 71, 72));
+        peer.applyDescriptor(withPeers(5, 70, 71, 72));
         assertThat(peer.isMembershipAssumed()).isFalse();
 
-        peer.installed(withPeers(6, 70, 71).toByteArray());
+        peer.installDescriptor(withPeers(6, 70, 71).toByteArray());
         assertThat(peer.isMembershipAssumed()).isFalse();
     }
 
     @Test
     void namesWhoHasBecomeAMemberWhileItWasAway() {
-        peer.othersKnow(withPeers(4, 70, 73));
+        peer.setPdDescriptor(withPeers(4, 70, 73));
         assertThat(peer.peers())
                 .extracting(io.flaredb.raft.RaftPeer::peerId)
                 .containsExactly(70L, 73L);
@@ -133,7 +133,7 @@ class RegionPeerTest {
 
     @Test
     void doesNotLeadBeforeItsGroupRuns() {
-        assertRefused(peer::checkLeads, KindCase.NOT_LEADER);
+        assertRefused(peer::checkIsLeader, KindCase.NOT_LEADER);
     }
 
     private static Region withPeers(long confVersion, long... peerIds) {
@@ -159,9 +159,9 @@ class RegionPeerTest {
                     throw new IllegalStateException("no thread");
                 },
                 ended);
-        peer.beginHandOver(Duration.ofMinutes(1)); // waits for none
+        peer.pauseProposals(Duration.ofMinutes(1)); // waits for none
         proposeInVain(Runnable::run, ended); // refused
-        peer.endHandOver();
+        peer.resumeProposals();
 
         assertThat(ended).hasValue(3);
     }

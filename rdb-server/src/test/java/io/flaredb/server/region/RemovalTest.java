@@ -35,9 +35,9 @@ class RemovalTest {
         for (long id = 1; id <= 3; id++) {
             stores.start(id);
         }
-        stores.awaitSettled();
+        stores.awaitStableLeader();
         stores.stop(3);
-        leader = stores.awaitSettled();
+        leader = stores.awaitStableLeader();
         up = 3 - leader.self().getStoreId();
         await().atMost(TestStores.DEADLINE)
                 .until(() -> leader.group().aliveVoters().join().size() == 2);
@@ -66,8 +66,8 @@ class RemovalTest {
 
     @Test
     void keepsTheReplicasItsMajorityNeeds() {
-        assertThatThrownBy(() -> node().changes().removePeer(leader, up))
-                .isInstanceOf(ChangeRefusedException.class)
+        assertThatThrownBy(() -> node().confChanges().removePeer(leader, up))
+                .isInstanceOf(ChangeRejectedException.class)
                 .hasMessage(
                         "region 1 would have no majority without its replica on store %d, as these"
                                 + " stores do not answer: 3. Remove the replicas there first, or"
@@ -79,19 +79,19 @@ class RemovalTest {
     @Test
     void keepsItsLeaderWhereNobodyElseCouldLead() {
         long self = leader.self().getStoreId();
-        assertThatThrownBy(() -> node().changes().removePeer(leader, self))
-                .isInstanceOf(ChangeRefusedException.class)
+        assertThatThrownBy(() -> node().confChanges().removePeer(leader, self))
+                .isInstanceOf(ChangeRejectedException.class)
                 .hasMessageContaining("do not answer: 3");
-        assertThat(leader.leads()).isTrue();
+        assertThat(leader.isLeader()).isTrue();
         assertTakesWrites();
     }
 
     @Test
     void losesTheOneThatIsDownAndThenAnother() {
-        Region without = node().changes().removePeer(leader, 3);
+        Region without = node().confChanges().removePeer(leader, 3);
         assertThat(without.getPeersList()).hasSize(2);
         assertTakesWrites();
-        assertThat(node().changes().removePeer(leader, up).getPeersList())
+        assertThat(node().confChanges().removePeer(leader, up).getPeersList())
                 .containsExactly(leader.self());
         assertTakesWrites();
         await().atMost(Duration.ofSeconds(30)).until(() -> stores.node(up).regions().isEmpty());

@@ -39,9 +39,9 @@ class ReplacementTest {
         for (long id = 1; id <= NEW; id++) {
             stores.start(id);
         }
-        stores.awaitSettled();
+        stores.awaitStableLeader();
         stores.stop(LOST);
-        stores.awaitSettled()
+        stores.awaitStableLeader()
                 .group()
                 .addListener(
                         new GroupListener() {
@@ -75,7 +75,7 @@ class ReplacementTest {
                         return true;
                     } catch (RegionException
                             | ChangeFailedException
-                            | ChangeRefusedException
+                            | ChangeRejectedException
                             | IllegalArgumentException e) {
                         return false;
                     }
@@ -94,7 +94,7 @@ class ReplacementTest {
     }
 
     private ConfChangeCoordinator changes(RegionPeer leader) {
-        return stores.node(leader.self().getStoreId()).changes();
+        return stores.node(leader.self().getStoreId()).confChanges();
     }
 
     private static Set<Long> storesOf(Region region) {

@@ -51,7 +51,7 @@ class RegionServiceTest {
         try (ServedStore store = new ServedStore(dataDir, ReadLimits.DEFAULT, failure -> {});
                 ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor()) {
             RegionService service =
-                    new RegionService(store.node().router(), store.node().changes());
+                    new RegionService(store.node().router(), store.node().confChanges());
             GetHashRequest neverStarted =
                     GetHashRequest.newBuilder().setContext(store.context()).setCheckId(9).build();
             Context.current()
@@ -71,7 +71,7 @@ class RegionServiceTest {
     void doesNotAnswerForAnotherStore() throws Exception {
         Ending ending = new Ending();
         try (ServedStore store = new ServedStore(dataDir, ReadLimits.DEFAULT, failure -> {})) {
-            new RegionService(store.node().router(), store.node().changes())
+            new RegionService(store.node().router(), store.node().confChanges())
                     .getHash(
                             GetHashRequest.newBuilder()
                                     .setContext(store.context())
