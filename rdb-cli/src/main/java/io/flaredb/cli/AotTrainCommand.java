@@ -5,9 +5,9 @@ import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.Diagnostics;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.StdoutWriter;
-import io.flaredb.pd.PlacementDriverOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import java.io.IOException;
@@ -80,7 +80,7 @@ final class AotTrainCommand implements Callable<Integer> {
                         PlacementDriverServer.start(
                                 ANY_PORT,
                                 directory.resolve("pd"),
-                                PlacementDriverOptions.defaults(),
+                                ServerEnvironment.DEFAULT,
                                 this::reportFailure);
                 StoreServer store =
                         StoreServer.start(

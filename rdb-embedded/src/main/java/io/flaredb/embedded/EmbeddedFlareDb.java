@@ -9,8 +9,8 @@ import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.EmbeddedProvider;
 import io.flaredb.pd.PlacementDriver;
-import io.flaredb.pd.PlacementDriverOptions;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.placement.PdException;
@@ -37,7 +37,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
 
     private static final Duration FAILURE_CHECK = Duration.ofMillis(100);
 
-    private final PlacementDriverOptions driverOptions = PlacementDriverOptions.defaults();
+    private final ServerEnvironment driverOptions = ServerEnvironment.DEFAULT;
 
     /** What its disk may have lost no other store has. */
     private final StoreOptions storeOptions =

@@ -1,8 +1,8 @@
 package io.flaredb.embedded;
 
-import io.flaredb.pd.PlacementDriverOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import java.nio.file.Path;
@@ -34,7 +34,7 @@ final class LocalCluster implements AutoCloseable {
 
     private PlacementDriverServer startPlacement(HostAndPort address) {
         return PlacementDriverServer.start(
-                address, dataDir.resolve("pd"), PlacementDriverOptions.defaults(), failure -> {});
+                address, dataDir.resolve("pd"), ServerEnvironment.DEFAULT, failure -> {});
     }
 
     private StoreServer startStore(HostAndPort address) {

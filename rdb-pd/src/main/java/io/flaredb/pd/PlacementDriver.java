@@ -18,6 +18,7 @@ import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.proto.pd.StoreStatus;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
@@ -63,7 +64,7 @@ public final class PlacementDriver implements AutoCloseable {
     private static final String DUPLICATE_STORE_HINT =
             "one process is using a copy of the other's data directory; stop one of them";
 
-    private final PlacementDriverOptions options;
+    private final ServerEnvironment environment;
     private final StorageEngine engine;
     private final long clusterId;
     private final MetadataStore state;
@@ -75,18 +76,18 @@ public final class PlacementDriver implements AutoCloseable {
     private final TimestampOracle oracle;
 
     private PlacementDriver(
-            PlacementDriverOptions options,
+            ServerEnvironment environment,
             StorageEngine engine,
             long clusterId,
             MetadataStore state,
             TimestampOracle oracle) {
-        this.options = options;
+        this.environment = environment;
         this.engine = engine;
         this.clusterId = clusterId;
         this.state = state;
-        this.liveness = new HeartbeatTracker(options.nanoClock(), HEARTBEAT_TIMEOUT);
-        this.waiting = new HeartbeatTracker(options.nanoClock(), BOOTSTRAP_WAIT_TIMEOUT);
-        this.regionStats = new RegionStatsCache(options.nanoClock(), HEARTBEAT_TIMEOUT);
+        this.liveness = new HeartbeatTracker(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
+        this.waiting = new HeartbeatTracker(environment.clock()::nanoTime, BOOTSTRAP_WAIT_TIMEOUT);
+        this.regionStats = new RegionStatsCache(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.bootstrap = new ClusterBootstrap(waiting::isUp);
         this.replacement = new StoreReplacement(liveness::isUp);
         this.oracle = oracle;
@@ -104,13 +105,14 @@ public final class PlacementDriver implements AutoCloseable {
      *     metadata
      */
     public static PlacementDriver open(
-            Path dataDir, PlacementDriverOptions options, Consumer<Throwable> onFatal) {
+            Path dataDir, ServerEnvironment environment, Consumer<Throwable> onFatal) {
         StorageEngine engine = StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
         try {
             StoreIdentity identity = engine.identity().orElseGet(() -> createCluster(engine));
             MetadataStore state = new MetadataStore(engine, onFatal);
-            TimestampOracle oracle = TimestampOracle.start(state, options.wallClock(), TSO_AHEAD);
-            return new PlacementDriver(options, engine, identity.clusterId(), state, oracle);
+            TimestampOracle oracle =
+                    TimestampOracle.start(state, environment.clock()::currentTimeMillis, TSO_AHEAD);
+            return new PlacementDriver(environment, engine, identity.clusterId(), state, oracle);
         } catch (RuntimeException | Error e) {
             engine.close();
             throw e;
@@ -155,7 +157,7 @@ public final class PlacementDriver implements AutoCloseable {
                                 registration.decide(
                                         current,
                                         clusterId,
-                                        options.wallClock().millis(),
+                                        environment.clock().currentTimeMillis(),
                                         liveness::isDown,
                                         HEARTBEAT_TIMEOUT))
                         .storeOf(registration.uuid());
@@ -227,7 +229,8 @@ public final class PlacementDriver implements AutoCloseable {
                     StoreRecord updated =
                             requireActive(current, request.getStoreId())
                                     .withHeartbeat(
-                                            request.getStats(), options.wallClock().millis());
+                                            request.getStats(),
+                                            environment.clock().currentTimeMillis());
                     return new Change(
                             current.withStore(updated), List.of(MetadataCodec.store(updated)));
                 });

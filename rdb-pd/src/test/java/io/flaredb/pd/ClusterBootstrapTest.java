@@ -9,12 +9,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.pd.tso.WallClock;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
 import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TimeSource;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
@@ -61,7 +62,8 @@ class ClusterBootstrapTest {
         driver =
                 PlacementDriver.open(
                         directory.resolve("pd"),
-                        new PlacementDriverOptions(WallClock.SYSTEM, nanos::get),
+                        ServerEnvironment.DEFAULT.withClock(
+                                new TimeSource(System::currentTimeMillis, nanos::get)),
                         failure -> {});
     }
 
@@ -247,7 +249,7 @@ class ClusterBootstrapTest {
             engine.put(Bytes.utf8("bootstrap"), Bytes.wrap(legacyBootstrap(route.getRegion())));
         }
         try (PlacementDriver reopened =
-                PlacementDriver.open(old, PlacementDriverOptions.defaults(), failure -> {})) {
+                PlacementDriver.open(old, ServerEnvironment.DEFAULT, failure -> {})) {
             assertThat(reopened.isBootstrapped()).isTrue();
             assertThat(reopened.bootstrap(bootstrap(77, 1, 1)).getRegionsList())
                     .containsExactly(region(1, "", "", 1));

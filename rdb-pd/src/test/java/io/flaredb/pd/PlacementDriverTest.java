@@ -10,6 +10,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TimeSource;
 import io.flaredb.storage.DataDirectoryInUseException;
 import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.StorageOptions;
@@ -43,7 +45,8 @@ class PlacementDriverTest {
         driver =
                 PlacementDriver.open(
                         directory.resolve("pd"),
-                        new PlacementDriverOptions(millis::get, nanos::get),
+                        ServerEnvironment.DEFAULT.withClock(
+                                new TimeSource(millis::get, nanos::get)),
                         failure -> {});
     }
 
@@ -65,9 +68,7 @@ class PlacementDriverTest {
         assertThat(driver.clusterId()).isEqualTo(id);
         try (PlacementDriver other =
                 PlacementDriver.open(
-                        directory.resolve("other"),
-                        PlacementDriverOptions.defaults(),
-                        failure -> {})) {
+                        directory.resolve("other"), ServerEnvironment.DEFAULT, failure -> {})) {
             assertThat(other.clusterId()).isNotEqualTo(id);
         }
     }
@@ -308,9 +309,7 @@ class PlacementDriverTest {
     void rejectsDataDirectoryInUse() {
         assertThatThrownBy(() ->
                         PlacementDriver.open(
-                                directory.resolve("pd"),
-                                PlacementDriverOptions.defaults(),
-                                failure -> {}))
+                                directory.resolve("pd"), ServerEnvironment.DEFAULT, failure -> {}))
                 .isInstanceOf(DataDirectoryInUseException.class);
     }
 
@@ -320,9 +319,8 @@ class PlacementDriverTest {
         try (StorageEngine engine = StorageEngine.open(store, StorageOptions.defaults())) {
             engine.writeIdentity(new StoreIdentity(ProcessRole.STORE, A, 0, 0));
         }
-        assertThatThrownBy(() ->
-                        PlacementDriver.open(
-                                store, PlacementDriverOptions.defaults(), failure -> {}))
+        assertThatThrownBy(
+                        () -> PlacementDriver.open(store, ServerEnvironment.DEFAULT, failure -> {}))
                 .isInstanceOf(DataDirectoryUnusableException.class)
                 .hasMessageContaining("belongs to a store, not to a placement driver");
     }

@@ -13,6 +13,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.rpc.ServerEnvironment;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
@@ -46,7 +47,7 @@ class RegionsTest {
     }
 
     private void open() {
-        driver = PlacementDriver.open(directory, PlacementDriverOptions.defaults(), failure -> {});
+        driver = PlacementDriver.open(directory, ServerEnvironment.DEFAULT, failure -> {});
     }
 
     private void splitAt(String... keys) {

@@ -12,6 +12,8 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.StoreState;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TimeSource;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.UUID;
@@ -55,7 +57,8 @@ class StoreReplacementTest {
         driver =
                 PlacementDriver.open(
                         directory,
-                        new PlacementDriverOptions(millis::get, nanos::get),
+                        ServerEnvironment.DEFAULT.withClock(
+                                new TimeSource(millis::get, nanos::get)),
                         failure -> {});
     }
 

@@ -1,10 +1,11 @@
 package io.flaredb.rpc;
 
+import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import java.util.concurrent.TimeUnit;
 
-/** Creates the plaintext gRPC channels that FlareDB servers use to connect to each other. */
+/** Creates the gRPC channels that FlareDB servers use to connect to each other. */
 public final class RpcChannel {
     private static final long KEEPALIVE_SECONDS = 10;
 
@@ -19,9 +20,8 @@ public final class RpcChannel {
      * Returns a builder for a channel that connects on its first call. The caller may set the
      * executor and the event loops.
      */
-    public static NettyChannelBuilder to(HostAndPort address) {
-        return NettyChannelBuilder.forAddress(address.host(), address.port())
-                .usePlaintext()
+    public static NettyChannelBuilder to(HostAndPort address, ChannelCredentials credentials) {
+        return NettyChannelBuilder.forAddress(address.host(), address.port(), credentials)
                 .proxyDetector(target -> null) // Ignore the JVM's HTTPS proxy settings.
                 .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_TIMEOUT_MILLIS)
                 // Keepalive pings detect a host that disappeared without closing the connection.

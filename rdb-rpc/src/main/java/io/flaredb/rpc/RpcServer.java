@@ -4,6 +4,7 @@ import io.grpc.BindableService;
 import io.grpc.Codec;
 import io.grpc.DecompressorRegistry;
 import io.grpc.Server;
+import io.grpc.ServerCredentials;
 import io.grpc.ServerInterceptors;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.ServiceDescriptor;
@@ -25,8 +26,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A plaintext gRPC server on Netty that adds the health and reflection (v1) services to the
- * services it is given.
+ * A gRPC server on Netty that adds the health and reflection (v1) services to the services it is
+ * given.
  *
  * <p>Handlers run on the event loop ({@code directExecutor}) and must not block. They must dispatch
  * work that waits for a disk or a lock to their own bounded queue. Input that is not valid HTTP/2
@@ -117,34 +118,40 @@ public final class RpcServer implements AutoCloseable {
      * @throws CannotListenException if the address is in use, is not local, or cannot be resolved
      */
     public static RpcServer start(
-            HostAndPort address, List<? extends BindableService> services, Duration grace) {
-        return start(address, services, grace, new EventLoops());
+            HostAndPort address,
+            ServerCredentials credentials,
+            List<? extends BindableService> services,
+            Duration grace) {
+        return start(address, credentials, services, grace, new EventLoops());
     }
 
     /**
      * Starts a server on the given event loops, for services that need access to them.
      *
      * @param loops closed when the server closes or fails to start
-     * @see #start(HostAndPort, List, Duration)
+     * @see #start(HostAndPort, ServerCredentials, List, Duration)
      */
     public static RpcServer start(
             HostAndPort address,
+            ServerCredentials credentials,
             List<? extends BindableService> services,
             Duration grace,
             EventLoops loops) {
-        return start(address, services, grace, loops, KEEPALIVE, MAX_IN_FLIGHT_BYTES);
+        return start(address, credentials, services, grace, loops, KEEPALIVE, MAX_IN_FLIGHT_BYTES);
     }
 
     /** Starts a server with a custom keepalive and memory limit. Visible for tests. */
     static RpcServer start(
             HostAndPort address,
+            ServerCredentials credentials,
             List<? extends BindableService> services,
             Duration grace,
             EventLoops loops,
             Duration keepAlive,
             long maxInFlightBytes) {
         try {
-            return listen(address, services, grace, loops, keepAlive, maxInFlightBytes);
+            return listen(
+                    address, credentials, services, grace, loops, keepAlive, maxInFlightBytes);
         } catch (CannotListenException e) {
             loops.close();
             throw e;
@@ -153,6 +160,7 @@ public final class RpcServer implements AutoCloseable {
 
     private static RpcServer listen(
             HostAndPort address,
+            ServerCredentials credentials,
             List<? extends BindableService> services,
             Duration grace,
             EventLoops loops,
@@ -168,7 +176,7 @@ public final class RpcServer implements AutoCloseable {
         StreamRegistry builtInStreams = new StreamRegistry(Status.OK);
         MutableHandlerRegistry internalServices = new MutableHandlerRegistry();
         NettyServerBuilder builder =
-                NettyServerBuilder.forAddress(socketAddress)
+                NettyServerBuilder.forAddress(socketAddress, credentials)
                         .bossEventLoopGroup(loops.group())
                         .workerEventLoopGroup(loops.group())
                         .channelType(NioServerSocketChannel.class)

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
+import io.grpc.InsecureServerCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;
@@ -43,7 +44,7 @@ class RpcServerTest {
 
     @BeforeEach
     void start() {
-        server = RpcServer.start(ANY, List.of(gated), GRACE);
+        server = RpcServer.start(ANY, InsecureServerCredentials.create(), List.of(gated), GRACE);
         server.becomeReady();
         channel =
                 NettyChannelBuilder.forAddress("127.0.0.1", server.address().port())
@@ -110,7 +111,12 @@ class RpcServerTest {
 
     @Test
     void failsToStartWhenAddressIsInUse() {
-        assertThatThrownBy(() -> RpcServer.start(server.address(), List.of(), GRACE))
+        assertThatThrownBy(() ->
+                        RpcServer.start(
+                                server.address(),
+                                InsecureServerCredentials.create(),
+                                List.of(),
+                                GRACE))
                 .isInstanceOf(CannotListenException.class)
                 .hasMessage("cannot listen on %s: the address is already in use", server.address());
     }
@@ -119,7 +125,10 @@ class RpcServerTest {
     void failsToStartOnUnknownHost() {
         assertThatThrownBy(() ->
                         RpcServer.start(
-                                HostAndPort.parse("no-such-host.invalid:1"), List.of(), GRACE))
+                                HostAndPort.parse("no-such-host.invalid:1"),
+                                InsecureServerCredentials.create(),
+                                List.of(),
+                                GRACE))
                 .isInstanceOf(CannotListenException.class)
                 .hasMessage("cannot listen on no-such-host.invalid:1: unknown host");
     }
@@ -156,6 +165,7 @@ class RpcServerTest {
         try (RpcServer shortTimeoutServer =
                         RpcServer.start(
                                 ANY,
+                                InsecureServerCredentials.create(),
                                 List.of(),
                                 GRACE,
                                 new EventLoops(),
@@ -217,7 +227,11 @@ class RpcServerTest {
     void cancelsRemainingCallsAfterGracePeriod() throws Exception {
         GatedService blocked = new GatedService();
         try (RpcServer shortTimeoutServer =
-                RpcServer.start(ANY, List.of(blocked), Duration.ofMillis(1))) {
+                RpcServer.start(
+                        ANY,
+                        InsecureServerCredentials.create(),
+                        List.of(blocked),
+                        Duration.ofMillis(1))) {
             ManagedChannel other =
                     NettyChannelBuilder.forAddress("127.0.0.1", shortTimeoutServer.address().port())
                             .usePlaintext()

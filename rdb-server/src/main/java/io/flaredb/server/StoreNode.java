@@ -86,7 +86,7 @@ public final class StoreNode implements AutoCloseable {
                         options.leaseReads() ? Consistency.LEASE : Consistency.READ_INDEX,
                         writeAdmission,
                         options.authorizer(),
-                        options.meterRegistry(),
+                        options.environment(),
                         onFatal);
     }
 

@@ -1,10 +1,9 @@
 package io.flaredb.server;
 
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.request.Authorizer;
-import io.flaredb.server.request.KvHandler;
 import io.flaredb.storage.StorageOptions;
-import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;
 import java.util.function.Consumer;
 
@@ -29,7 +28,7 @@ import java.util.function.Consumer;
  *     back. It may then have lost votes and acknowledged writes.
  * @param readLimits the thread and memory limits for reads
  * @param authorizer decides which keys a caller may access; the default allows everything
- * @param meterRegistry receives the request metrics; by default they are not recorded
+ * @param environment the clock, metrics registry and credentials
  */
 public record StoreOptions(
         StorageOptions storage,
@@ -43,7 +42,7 @@ public record StoreOptions(
         boolean allowDataLoss,
         ReadLimits readLimits,
         Authorizer authorizer,
-        MeterRegistry meterRegistry) {
+        ServerEnvironment environment) {
 
     public StoreOptions {
         checkRange("session-ttl", sessionTtl, "1 s and 1 day", 1_000, 86_400_000);
@@ -73,7 +72,7 @@ public record StoreOptions(
                 false,
                 ReadLimits.DEFAULT,
                 Authorizer.ALLOW_ALL,
-                KvHandler.NO_METRICS);
+                ServerEnvironment.DEFAULT);
     }
 
     public StoreOptions withStorage(StorageOptions value) {
@@ -120,8 +119,8 @@ public record StoreOptions(
         return with(draft -> draft.authorizer = value);
     }
 
-    public StoreOptions withMeterRegistry(MeterRegistry value) {
-        return with(draft -> draft.meterRegistry = value);
+    public StoreOptions withEnvironment(ServerEnvironment value) {
+        return with(draft -> draft.environment = value);
     }
 
     private StoreOptions with(Consumer<Draft> change) {
@@ -143,7 +142,7 @@ public record StoreOptions(
         private boolean allowDataLoss;
         private ReadLimits readLimits;
         private Authorizer authorizer;
-        private MeterRegistry meterRegistry;
+        private ServerEnvironment environment;
 
         Draft(StoreOptions from) {
             storage = from.storage;
@@ -157,7 +156,7 @@ public record StoreOptions(
             allowDataLoss = from.allowDataLoss;
             readLimits = from.readLimits;
             authorizer = from.authorizer;
-            meterRegistry = from.meterRegistry;
+            environment = from.environment;
         }
 
         StoreOptions build() {
@@ -173,7 +172,7 @@ public record StoreOptions(
                     allowDataLoss,
                     readLimits,
                     authorizer,
-                    meterRegistry);
+                    environment);
         }
     }
 }

@@ -55,12 +55,14 @@ record StoreRuntime(
                                 RaftTiming.of(options.electionTimeout()),
                                 options.snapshotCount()),
                         directory,
+                        options.environment().channelCredentials(),
                         onFatal);
         HeartbeatScheduler heartbeats = new HeartbeatScheduler(options.heartbeatInterval());
         ConfChangeCoordinator changes =
                 new ConfChangeCoordinator(
                         new GrpcStoreAdminClient(
                                 directory,
+                                options.environment().channelCredentials(),
                                 () -> directory.update(placement.stores(self.clusterId())),
                                 self.clusterId(),
                                 region ->
@@ -73,6 +75,7 @@ record StoreRuntime(
                         engine,
                         self.storeId(),
                         host,
+                        options.environment().clock(),
                         region -> changed(region, changes, heartbeats),
                         onFatal);
         HeartbeatTask report =
@@ -85,6 +88,7 @@ record StoreRuntime(
                         regions,
                         changes,
                         options.sessionTtl(),
+                        options.environment().clock(),
                         onFatal);
         return new StoreRuntime(host, regions, changes, heartbeats, report);
     }

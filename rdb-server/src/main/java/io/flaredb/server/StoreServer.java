@@ -74,7 +74,8 @@ public final class StoreServer implements AutoCloseable {
                     failed.set(true);
                 };
         StoreNode node = StoreNode.open(dataDir, options, noted);
-        GrpcPdClient placement = new GrpcPdClient(placementDriver);
+        GrpcPdClient placement =
+                new GrpcPdClient(placementDriver, options.environment().channelCredentials());
         EventLoops loops = new EventLoops();
         KvService keys =
                 new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
@@ -82,7 +83,13 @@ public final class StoreServer implements AutoCloseable {
         try {
             // Listening comes before joining: the real port is what gets registered. Until then
             // the node has no regions to answer for.
-            server = RpcServer.start(listen, List.of(keys), StoreNode.STOP_GRACE, loops);
+            server =
+                    RpcServer.start(
+                            listen,
+                            options.environment().serverCredentials(),
+                            List.of(keys),
+                            StoreNode.STOP_GRACE,
+                            loops);
         } catch (RuntimeException e) {
             placement.close();
             node.close();

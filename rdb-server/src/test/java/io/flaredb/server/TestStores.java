@@ -8,6 +8,7 @@ import io.flaredb.rpc.RpcServer;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.rpc.RegionService;
 import io.flaredb.storage.StorageOptions;
+import io.grpc.InsecureServerCredentials;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -50,7 +51,11 @@ public final class TestStores implements AutoCloseable {
     public StoreNode start(long id) {
         StoreNode node = StoreNode.open(dir.resolve("store" + id), OPTIONS, failure -> {});
         RpcServer server =
-                RpcServer.start(new HostAndPort("127.0.0.1", 0), List.of(), Duration.ofMillis(100));
+                RpcServer.start(
+                        new HostAndPort("127.0.0.1", 0),
+                        InsecureServerCredentials.create(),
+                        List.of(),
+                        Duration.ofMillis(100));
         running.put(id, new Running(node, server));
         node.join(placement, server.address().toString());
         server.add(node.replication());

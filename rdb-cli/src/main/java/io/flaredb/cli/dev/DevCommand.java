@@ -10,9 +10,9 @@ import io.flaredb.cli.daemon.ServerCommand;
 import io.flaredb.cli.daemon.StorageFlags;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
-import io.flaredb.pd.PlacementDriverOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
@@ -118,7 +118,7 @@ public final class DevCommand extends DaemonCommand {
                                         new InitialRegions(1, initialRegions.splitKeys())));
         PlacementDriverServer pd =
                 PlacementDriverServer.start(
-                        pdAddress, directory.pd(), PlacementDriverOptions.defaults(), daemon::fail);
+                        pdAddress, directory.pd(), ServerEnvironment.DEFAULT, daemon::fail);
         StoreServer store;
         try {
             directory.checkStoreExists(pd.hasStores());

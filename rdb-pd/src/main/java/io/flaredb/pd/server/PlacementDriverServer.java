@@ -1,9 +1,9 @@
 package io.flaredb.pd.server;
 
 import io.flaredb.pd.PlacementDriver;
-import io.flaredb.pd.PlacementDriverOptions;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.ServerEnvironment;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -36,12 +36,14 @@ public final class PlacementDriverServer implements AutoCloseable {
     public static PlacementDriverServer start(
             HostAndPort address,
             Path dataDir,
-            PlacementDriverOptions options,
+            ServerEnvironment environment,
             Consumer<Throwable> onFatal) {
-        PlacementDriver driver = PlacementDriver.open(dataDir, options, onFatal);
+        PlacementDriver driver = PlacementDriver.open(dataDir, environment, onFatal);
         PlacementDriverService service = new PlacementDriverService(driver);
         try {
-            RpcServer rpc = RpcServer.start(address, List.of(service), GRACE);
+            RpcServer rpc =
+                    RpcServer.start(
+                            address, environment.serverCredentials(), List.of(service), GRACE);
             rpc.becomeReady();
             return new PlacementDriverServer(driver, service, rpc);
         } catch (RuntimeException e) {

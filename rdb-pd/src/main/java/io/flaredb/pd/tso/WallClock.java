@@ -6,9 +6,6 @@ package io.flaredb.pd.tso;
  */
 @FunctionalInterface
 public interface WallClock {
-    /** The system clock. */
-    WallClock SYSTEM = System::currentTimeMillis;
-
     /**
      * Returns milliseconds since the Unix epoch. Called on every allocation, so it must not block.
      */

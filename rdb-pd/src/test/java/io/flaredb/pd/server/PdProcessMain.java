@@ -1,7 +1,8 @@
 package io.flaredb.pd.server;
 
-import io.flaredb.pd.PlacementDriverOptions;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TimeSource;
 import java.io.IOException;
 import java.nio.file.Path;
 
@@ -15,9 +16,11 @@ final class PdProcessMain {
 
     public static void main(String[] args) throws IOException {
         long clockOffsetMillis = Long.parseLong(args[2]);
-        PlacementDriverOptions options =
-                new PlacementDriverOptions(
-                        () -> System.currentTimeMillis() + clockOffsetMillis, System::nanoTime);
+        ServerEnvironment options =
+                ServerEnvironment.DEFAULT.withClock(
+                        new TimeSource(
+                                () -> System.currentTimeMillis() + clockOffsetMillis,
+                                System::nanoTime));
         try (PlacementDriverServer server =
                 PlacementDriverServer.start(
                         new HostAndPort("127.0.0.1", Integer.parseInt(args[1])),

@@ -10,7 +10,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.pd.PlacementDriver;
-import io.flaredb.pd.PlacementDriverOptions;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetRegionRequest;
@@ -23,6 +22,7 @@ import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.rpc.CannotListenException;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.ServerEnvironment;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -61,10 +61,7 @@ class PlacementDriverServerTest {
     void start() {
         server =
                 PlacementDriverServer.start(
-                        ANY,
-                        directory.resolve("pd"),
-                        PlacementDriverOptions.defaults(),
-                        failure -> {});
+                        ANY, directory.resolve("pd"), ServerEnvironment.DEFAULT, failure -> {});
         channel =
                 NettyChannelBuilder.forAddress("127.0.0.1", server.address().port())
                         .usePlaintext()
@@ -349,13 +346,10 @@ class PlacementDriverServerTest {
         Path other = directory.resolve("other");
         assertThatThrownBy(() ->
                         PlacementDriverServer.start(
-                                server.address(),
-                                other,
-                                PlacementDriverOptions.defaults(),
-                                failure -> {}))
+                                server.address(), other, ServerEnvironment.DEFAULT, failure -> {}))
                 .isInstanceOf(CannotListenException.class)
                 .hasMessage("cannot listen on %s: the address is already in use", server.address());
-        PlacementDriver.open(other, PlacementDriverOptions.defaults(), failure -> {}).close();
+        PlacementDriver.open(other, ServerEnvironment.DEFAULT, failure -> {}).close();
     }
 
     @Test

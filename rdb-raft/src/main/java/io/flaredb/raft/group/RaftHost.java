@@ -29,6 +29,7 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.raftlog.RaftLog;
 import io.grpc.BindableService;
+import io.grpc.ChannelCredentials;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -83,11 +84,12 @@ public final class RaftHost implements AutoCloseable {
             StorageEngine engine,
             RaftOptions options,
             StoreAddresses addresses,
+            ChannelCredentials credentials,
             Consumer<Throwable> onFatal) {
         this.engine = engine;
         this.options = options;
         this.onFatal = onFatal;
-        this.connections = new ConnectionPool(addresses, JRaftExecutors::execute);
+        this.connections = new ConnectionPool(addresses, credentials, JRaftExecutors::execute);
         this.snapshotSender = new SnapshotSender(options, engine.replicas(), this::find, onFatal);
         this.voteGuard = new LeaseVoteGuard(options.timing().electionTimeout());
         this.service = new RaftService(snapshotSender, voteGuard);
@@ -104,9 +106,10 @@ public final class RaftHost implements AutoCloseable {
             StorageEngine engine,
             RaftOptions options,
             StoreAddresses addresses,
+            ChannelCredentials credentials,
             Consumer<Throwable> onFatal) {
         JRaftExecutors.addFatalErrorHandler(onFatal);
-        return new RaftHost(engine, options, addresses, onFatal);
+        return new RaftHost(engine, options, addresses, credentials, onFatal);
     }
 
     /**

@@ -7,6 +7,7 @@ import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.poll.BusyPollSelectStrategy;
 import io.flaredb.shaded.jraft.error.RemotingException;
+import io.grpc.ChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
@@ -43,6 +44,7 @@ public final class ConnectionPool implements AutoCloseable {
     private static final int EVENT_LOOP_THREADS =
             Math.max(1, Runtime.getRuntime().availableProcessors() / 4);
 
+    private final ChannelCredentials credentials;
     private final EventLoopGroup eventLoops =
             new MultiThreadIoEventLoopGroup(
                     EVENT_LOOP_THREADS,
@@ -61,7 +63,9 @@ public final class ConnectionPool implements AutoCloseable {
      *
      * @param callbacks runs the response callbacks that have no executor of their own
      */
-    public ConnectionPool(StoreAddresses addresses, Executor callbacks) {
+    public ConnectionPool(
+            StoreAddresses addresses, ChannelCredentials credentials, Executor callbacks) {
+        this.credentials = credentials;
         this.addresses = addresses;
         this.callbacks = callbacks;
         sweeper.scheduleWithFixedDelay(
@@ -113,7 +117,7 @@ public final class ConnectionPool implements AutoCloseable {
     }
 
     private ManagedChannel connect(HostAndPort address) {
-        return RpcChannel.to(address)
+        return RpcChannel.to(address, credentials)
                 .eventLoopGroup(eventLoops)
                 .channelType(NioSocketChannel.class)
                 .directExecutor()

@@ -9,6 +9,8 @@ import io.flaredb.rpc.RpcServer;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.InsecureServerCredentials;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -32,10 +34,17 @@ public final class TestStore implements AutoCloseable {
     public TestStore(Path dir, RaftOptions options, Map<Long, HostAndPort> addresses) {
         id = options.storeId();
         engine = StorageEngine.open(dir, SMALL);
-        host = RaftHost.open(engine, options, addresses::get, fatal::add);
+        host =
+                RaftHost.open(
+                        engine,
+                        options,
+                        addresses::get,
+                        InsecureChannelCredentials.create(),
+                        fatal::add);
         server =
                 RpcServer.start(
                         new HostAndPort("127.0.0.1", 0),
+                        InsecureServerCredentials.create(),
                         List.of(host.service()),
                         Duration.ofMillis(100));
         addresses.put(id, server.address());

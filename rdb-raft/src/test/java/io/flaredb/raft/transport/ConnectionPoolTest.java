@@ -8,6 +8,8 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.shaded.jraft.rpc.InvokeCallback;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.InsecureServerCredentials;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
@@ -56,7 +58,10 @@ class ConnectionPoolTest {
     @Test
     void escapesPercentSignInAddress() throws Exception {
         try (ConnectionPool connections =
-                new ConnectionPool(store -> new HostAndPort("fe80::1%eth0", 1), Runnable::run)) {
+                new ConnectionPool(
+                        store -> new HostAndPort("fe80::1%eth0", 1),
+                        InsecureChannelCredentials.create(),
+                        Runnable::run)) {
             ThreadRecorder callback = new ThreadRecorder();
             connections
                     .get(1)
@@ -86,10 +91,14 @@ class ConnectionPoolTest {
                 RpcServer server =
                         RpcServer.start(
                                 new HostAndPort("127.0.0.1", 0),
+                                InsecureServerCredentials.create(),
                                 List.of(service),
                                 Duration.ofMillis(100));
                 ConnectionPool connections =
-                        new ConnectionPool(store -> server.address(), Runnable::run)) {
+                        new ConnectionPool(
+                                store -> server.address(),
+                                InsecureChannelCredentials.create(),
+                                Runnable::run)) {
             for (int store = 1; store <= stores; store++) {
                 ThreadRecorder callback = new ThreadRecorder();
                 connections

@@ -13,6 +13,8 @@ import io.flaredb.shaded.jraft.option.NodeOptions;
 import io.flaredb.shaded.jraft.rpc.InvokeCallback;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.ErrorResponse;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.InstallSnapshotRequest;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.InsecureServerCredentials;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
@@ -76,7 +78,10 @@ class InstallSnapshotRpcTest {
                         pool);
         RpcServer server =
                 RpcServer.start(
-                        new HostAndPort("127.0.0.1", 0), List.of(service), Duration.ofMillis(100));
+                        new HostAndPort("127.0.0.1", 0),
+                        InsecureServerCredentials.create(),
+                        List.of(service),
+                        Duration.ofMillis(100));
         ConnectionPool connections = connectTo(server.address());
         cleanup =
                 () -> {
@@ -114,7 +119,8 @@ class InstallSnapshotRpcTest {
     }
 
     private static ConnectionPool connectTo(HostAndPort address) {
-        return new ConnectionPool(store -> address, Runnable::run);
+        return new ConnectionPool(
+                store -> address, InsecureChannelCredentials.create(), Runnable::run);
     }
 
     @Test

@@ -9,6 +9,7 @@ import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.raft.GroupState;
+import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.placement.StoreAddressCache;
@@ -51,6 +52,7 @@ public final class HeartbeatTask implements Runnable {
     /** Not with each heartbeat: what was written is taken to RocksDB first. */
     private static final long LOOKING_AFTER_NANOS = TimeUnit.SECONDS.toNanos(10);
 
+    private final TimeSource clock;
     private final StoreIdentity self;
     private final String address;
     private final StorageEngine engine;
@@ -66,7 +68,7 @@ public final class HeartbeatTask implements Runnable {
     private final Set<RegionId> refused = new HashSet<>();
     private final AtomicBoolean lookingAfter = new AtomicBoolean();
     private long toldNanos; // when the placement driver last heard of the store
-    private long lookedAfterNanos = System.nanoTime() - LOOKING_AFTER_NANOS;
+    private long lookedAfterNanos;
     private volatile Map<RegionId, Long> sizes = Map.of(); // in bytes, as they were last
 
     /** The last term in which this store was seen to lead a region, and since when. */
@@ -86,7 +88,10 @@ public final class HeartbeatTask implements Runnable {
             PeerRegistry regions,
             ConfChangeCoordinator changes,
             Duration rememberFor,
+            TimeSource clock,
             Consumer<Throwable> onFatal) {
+        this.clock = clock;
+        this.lookedAfterNanos = clock.nanoTime() - LOOKING_AFTER_NANOS;
         this.self = self;
         this.address = address;
         this.engine = engine;
@@ -116,7 +121,7 @@ public final class HeartbeatTask implements Runnable {
         tellOfStore();
         directory.update(placement.stores(self.clusterId()));
         for (RegionPeer region : regions.all()) {
-            if (System.nanoTime() - toldNanos >= SILENT_NANOS) {
+            if (clock.nanoTime() - toldNanos >= SILENT_NANOS) {
                 tellOfStore(); // who leads thousands of new regions needs a while for them
             }
             GroupState state = region.state();
@@ -135,7 +140,7 @@ public final class HeartbeatTask implements Runnable {
     /** On a thread of its own: it has to wait where RocksDB does not keep up with writes. */
     private void lookAfterRecords() {
         boolean isDue =
-                System.nanoTime() - lookedAfterNanos
+                clock.nanoTime() - lookedAfterNanos
                                 >= Math.min(LOOKING_AFTER_NANOS, rememberFor.toNanos())
                         || regions.all().stream()
                                 .anyMatch(region ->
@@ -143,7 +148,7 @@ public final class HeartbeatTask implements Runnable {
         if (!isDue || !lookingAfter.compareAndSet(false, true)) {
             return;
         }
-        lookedAfterNanos = System.nanoTime();
+        lookedAfterNanos = clock.nanoTime();
         try {
             Thread.ofPlatform().daemon().name("region-records").start(this::lookAfterThemNow);
         } catch (OutOfMemoryError e) { // no thread: the next heartbeat tries again
@@ -187,7 +192,7 @@ public final class HeartbeatTask implements Runnable {
                                         .setLogPosition(engine.replicas().durableLogPosition())
                                         .setWritable(engine.replicas().notWritableReason() == null))
                         .build());
-        toldNanos = System.nanoTime();
+        toldNanos = clock.nanoTime();
     }
 
     /** A store that nobody can reach any more must not seem to serve. */
@@ -223,7 +228,7 @@ public final class HeartbeatTask implements Runnable {
      * led a region for as long: its clock may be ahead of that of the leader before.
      */
     private void forgetIdleWrites() {
-        long beforeMillis = System.currentTimeMillis() - rememberFor.toMillis();
+        long beforeMillis = clock.currentTimeMillis() - rememberFor.toMillis();
         for (RegionPeer region : regions.all()) {
             if (region.isLeader()
                     && hasLedFor(rememberFor, region)
@@ -239,7 +244,7 @@ public final class HeartbeatTask implements Runnable {
 
     private boolean hasLedFor(Duration time, RegionPeer region) {
         long term = region.state().term();
-        Lead now = new Lead(term, System.nanoTime());
+        Lead now = new Lead(term, clock.nanoTime());
         Lead since =
                 leads.merge(region.id(), now, (known, next) -> known.term == term ? known : next);
         return now.nanos - since.nanos >= time.toNanos();

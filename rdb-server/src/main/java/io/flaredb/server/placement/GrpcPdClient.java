@@ -20,6 +20,7 @@ import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
+import io.grpc.ChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -40,19 +41,21 @@ import java.util.function.Function;
 public final class GrpcPdClient implements PdClient, AutoCloseable {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(3);
 
+    private final ChannelCredentials credentials;
     private final HostAndPort address;
     private final long run = new SecureRandom().nextLong(1, Long.MAX_VALUE);
     private volatile ManagedChannel channel;
 
-    public GrpcPdClient(HostAndPort address) {
+    public GrpcPdClient(HostAndPort address, ChannelCredentials credentials) {
+        this.credentials = credentials;
         this.address = address;
-        this.channel = RpcChannel.to(address).build();
+        this.channel = RpcChannel.to(address, credentials).build();
     }
 
     /** It may have ended for good (grpc/grpc-java issue 6421): the next call has another. */
     private synchronized void replace(ManagedChannel broken) {
         if (channel == broken && !broken.isShutdown()) {
-            channel = RpcChannel.to(address).build();
+            channel = RpcChannel.to(address, credentials).build();
             broken.shutdown();
         }
     }

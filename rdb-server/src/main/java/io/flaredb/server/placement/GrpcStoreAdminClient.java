@@ -10,6 +10,7 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.server.region.ChangeRejectedException;
 import io.flaredb.server.region.StoreAdminClient;
+import io.grpc.ChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -26,6 +27,7 @@ import java.util.function.ToLongFunction;
  */
 public record GrpcStoreAdminClient(
         StoreAddressCache stores,
+        ChannelCredentials credentials,
         Runnable refresh,
         long clusterId,
         ToLongFunction<Region> sizeBytes)
@@ -66,7 +68,7 @@ public record GrpcStoreAdminClient(
                     "no store %s serves anywhere: see the list of stores"
                             .formatted(Long.toUnsignedString(storeId)));
         }
-        ManagedChannel channel = RpcChannel.to(address).build();
+        ManagedChannel channel = RpcChannel.to(address, credentials).build();
         try {
             rpc.accept(
                     FlareRegionGrpc.newBlockingStub(channel)

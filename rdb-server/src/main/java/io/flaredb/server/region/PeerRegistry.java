@@ -10,6 +10,7 @@ import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.raft.scheduler.BatchingExecutor;
+import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.apply.ChecksumWorker;
 import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.storage.FailPoint;
@@ -39,6 +40,7 @@ public final class PeerRegistry {
     /** A descriptor that no change of members has touched names all who were there at the start. */
     private static final long FIRST_CONF_VERSION = 1;
 
+    private final TimeSource clock;
     private final StorageEngine engine;
     private final long storeId;
     private final RaftHost host;
@@ -56,9 +58,9 @@ public final class PeerRegistry {
         /** By then a leader that wants to send them has been heard of. */
         private static final long BEGINNING_NANOS = TimeUnit.MINUTES.toNanos(1);
 
-        long bytesToCome() {
+        long bytesToCome(long nowNanos) {
             boolean lacksRecords = peer.isMembershipAssumed() && peer.snapshotInstallCount() == 0;
-            boolean begins = System.nanoTime() - sinceNanos < BEGINNING_NANOS;
+            boolean begins = nowNanos - sinceNanos < BEGINNING_NANOS;
             return lacksRecords && (begins || peer.state().leader() != null) ? bytes : 0;
         }
     }
@@ -75,8 +77,10 @@ public final class PeerRegistry {
             StorageEngine engine,
             long storeId,
             RaftHost host,
+            TimeSource clock,
             Consumer<RegionPeer> onChange,
             Consumer<Throwable> onFatal) {
+        this.clock = clock;
         this.engine = engine;
         this.storeId = storeId;
         this.host = host;
@@ -199,7 +203,7 @@ public final class PeerRegistry {
         long othersBytes =
                 peers.values().stream()
                         .map(other -> expected.get(other.id()))
-                        .mapToLong(other -> other == null ? 0 : other.bytesToCome())
+                        .mapToLong(other -> other == null ? 0 : other.bytesToCome(clock.nanoTime()))
                         .sum();
         try {
             engine.replicas().refuseUnlessRoomFor(sizeBytes + othersBytes);
@@ -209,7 +213,7 @@ public final class PeerRegistry {
         FailPoint.CREATING.reached();
         engine.putRegion(made.id(), made.descriptor().toByteArray());
         FailPoint.CREATED.reached();
-        expected.put(made.id(), new Expected(made, sizeBytes, System.nanoTime()));
+        expected.put(made.id(), new Expected(made, sizeBytes, clock.nanoTime()));
         start(made);
     }
 

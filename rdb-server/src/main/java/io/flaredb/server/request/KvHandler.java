@@ -4,12 +4,11 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.raft.group.RaftGroup.Consistency;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.storage.engine.StorageEngine;
-import io.micrometer.core.instrument.MeterRegistry;
-import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -27,9 +26,6 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe.
  */
 public final class KvHandler {
-    /** A registry that turns metrics off. With it, the handler does not even read the clock. */
-    public static final MeterRegistry NO_METRICS = new CompositeMeterRegistry();
-
     private final KvOperations operations;
     private final ReadHandler reads;
     private final WriteHandler writes;
@@ -49,13 +45,13 @@ public final class KvHandler {
             Consistency readConsistency,
             WriteAdmission writeAdmission,
             Authorizer authorizer,
-            MeterRegistry meterRegistry,
+            ServerEnvironment environment,
             Consumer<Throwable> onCorruption) {
         this.operations = new KvOperations(engine, readPool.limits().maxResponseBytes());
         this.reads = new ReadHandler(router, readPool, readConsistency, onCorruption);
-        this.writes = new WriteHandler(router, writeAdmission);
+        this.writes = new WriteHandler(router, writeAdmission, environment.clock());
         this.authorizer = authorizer;
-        this.metrics = new RequestMetrics(meterRegistry);
+        this.metrics = new RequestMetrics(environment.meterRegistry());
     }
 
     /**

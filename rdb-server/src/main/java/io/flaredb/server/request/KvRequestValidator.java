@@ -8,6 +8,7 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.rpc.TimeSource;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
 import java.util.ArrayList;
@@ -117,14 +118,15 @@ final class KvRequestValidator {
      * @param minSessionStartMillis supplies the earliest start that the region accepts for a new
      *     session, which is always valid. Called only if the session starts far in the future.
      */
-    static ClientRequestId requestId(RequestId id, LongSupplier minSessionStartMillis) {
+    static ClientRequestId requestId(
+            RequestId id, TimeSource clock, LongSupplier minSessionStartMillis) {
         long start = id.getSessionStartMs();
         if (Long.compareUnsigned(start, MAX_SESSION_START_SKEW_MILLIS) > 0) {
             // The limit advances with the clock because a client adopts the latest start that any
             // region requires and then uses it for all regions.
             long max =
                     Math.max(
-                            MAX_SESSION_START_SKEW_MILLIS + System.currentTimeMillis(),
+                            MAX_SESSION_START_SKEW_MILLIS + clock.currentTimeMillis(),
                             minSessionStartMillis.getAsLong());
             if (Long.compareUnsigned(start, max) > 0) {
                 throw new IllegalArgumentException(

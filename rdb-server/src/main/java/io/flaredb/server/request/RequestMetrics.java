@@ -1,6 +1,7 @@
 package io.flaredb.server.request;
 
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.rpc.ServerEnvironment;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import java.util.Locale;
@@ -25,7 +26,7 @@ final class RequestMetrics {
 
     RequestMetrics(MeterRegistry registry) {
         this.registry = registry;
-        this.enabled = registry != KvHandler.NO_METRICS;
+        this.enabled = registry != ServerEnvironment.NO_METRICS;
     }
 
     /** Returns the start time to pass to a {@code record} method. */

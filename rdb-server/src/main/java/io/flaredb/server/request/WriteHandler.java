@@ -6,6 +6,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
@@ -22,10 +23,12 @@ final class WriteHandler {
     private static final io.flaredb.proto.kv.RequestId NO_ID =
             io.flaredb.proto.kv.RequestId.getDefaultInstance();
 
+    private final TimeSource clock;
     private final RegionRouter router;
     private final WriteAdmission admission;
 
-    WriteHandler(RegionRouter router, WriteAdmission admission) {
+    WriteHandler(RegionRouter router, WriteAdmission admission, TimeSource clock) {
+        this.clock = clock;
         this.router = router;
         this.admission = admission;
     }
@@ -40,7 +43,7 @@ final class WriteHandler {
                                 ? new RaftCommand.Write(write.command())
                                 : new RaftCommand.IdempotentWrite(
                                         requestId(region, write.id()),
-                                        System.currentTimeMillis(),
+                                        clock.currentTimeMillis(),
                                         write.command()),
                 applied -> response.create(ResponseMapper.resultOf(applied), request.context()),
                 request);
@@ -53,7 +56,7 @@ final class WriteHandler {
                 resolve.scope(),
                 region ->
                         new RaftCommand.ResolveWrite(
-                                requestId(region, resolve.id()), System.currentTimeMillis()),
+                                requestId(region, resolve.id()), clock.currentTimeMillis()),
                 resolve.response(),
                 request);
     }
@@ -87,9 +90,9 @@ final class WriteHandler {
         });
     }
 
-    private static ClientRequestId requestId(RegionPeer region, RequestId id) {
+    private ClientRequestId requestId(RegionPeer region, RequestId id) {
         return KvRequestValidator.requestId(
-                id, () -> region.stateMachine().sessions().retainedFromMillis());
+                id, clock, () -> region.stateMachine().sessions().retainedFromMillis());
     }
 
     private static DedupResult dedupResult(ApplyResult applied) {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.rpc.TimeSource;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
 
@@ -16,7 +17,8 @@ class KvRequestValidatorTest {
         await().until(() -> MAX_SKEW_MILLIS + System.currentTimeMillis() > latest);
 
         assertThat(
-                        KvRequestValidator.requestId(startingAt(latest + 1), () -> 0)
+                        KvRequestValidator.requestId(
+                                        startingAt(latest + 1), TimeSource.SYSTEM, () -> 0)
                                 .sessionStartMillis())
                 .isEqualTo(latest + 1);
     }
@@ -26,7 +28,8 @@ class KvRequestValidatorTest {
         long start = MAX_SKEW_MILLIS + System.currentTimeMillis() + Duration.ofDays(1).toMillis();
 
         assertThat(
-                        KvRequestValidator.requestId(startingAt(start), () -> start)
+                        KvRequestValidator.requestId(
+                                        startingAt(start), TimeSource.SYSTEM, () -> start)
                                 .sessionStartMillis())
                 .isEqualTo(start);
     }

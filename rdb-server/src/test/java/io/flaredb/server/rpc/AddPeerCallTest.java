@@ -11,6 +11,7 @@ import io.flaredb.server.placement.GrpcStoreAdminClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.placement.StoreAddressCache;
 import io.flaredb.server.request.RequestFailure;
+import io.grpc.InsecureChannelCredentials;
 import io.grpc.Status;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -31,7 +32,9 @@ class AddPeerCallTest {
                         StoreStatus.newBuilder()
                                 .setStore(Store.newBuilder().setId(4).setAddress("127.0.0.1:1"))
                                 .build()));
-        GrpcStoreAdminClient links = new GrpcStoreAdminClient(directory, () -> {}, 1, region -> 0);
+        GrpcStoreAdminClient links =
+                new GrpcStoreAdminClient(
+                        directory, InsecureChannelCredentials.create(), () -> {}, 1, region -> 0);
         Peer peer = Peer.newBuilder().setId(7).setStoreId(4).build();
         Status status = statusOf(() -> links.createReplica(Region.getDefaultInstance(), peer));
         assertThat(status.getCode()).isEqualTo(Status.Code.FAILED_PRECONDITION);

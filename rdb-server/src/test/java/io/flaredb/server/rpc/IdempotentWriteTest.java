@@ -18,6 +18,8 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.admission.ReadLimits;
@@ -25,6 +27,8 @@ import io.flaredb.storage.RegionId;
 import io.grpc.StatusRuntimeException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -178,6 +182,44 @@ class IdempotentWriteTest {
 
     private static long tooLate() {
         return (1L << 47) + System.currentTimeMillis() + Duration.ofDays(1).toMillis();
+    }
+
+    @Test
+    void expiresSessionsByTheInjectedClock(@TempDir Path otherDirectory) {
+        AtomicLong skewMillis = new AtomicLong();
+        TimeSource clock =
+                new TimeSource(
+                        () -> System.currentTimeMillis() + skewMillis.get(),
+                        () -> System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(skewMillis.get()));
+        store.close();
+        store =
+                new ServedStore(
+                        otherDirectory,
+                        StoreOptions.defaults()
+                                .withHeartbeatInterval(Duration.ofMillis(100))
+                                .withSessionTtl(Duration.ofDays(1))
+                                .withEnvironment(ServerEnvironment.DEFAULT.withClock(clock)),
+                        ReadLimits.DEFAULT,
+                        IdempotentWriteTest::rethrow);
+        kv = FlareKvGrpc.newBlockingStub(store.channel());
+        context = store.context();
+        swap(id(1), 0, "one");
+
+        Awaitility.await()
+                .atMost(Duration.ofSeconds(30))
+                .until(() -> {
+                    skewMillis.addAndGet(Duration.ofDays(2).toMillis());
+                    return store.node()
+                                    .regions()
+                                    .iterator()
+                                    .next()
+                                    .stateMachine()
+                                    .sessions()
+                                    .idleSinceMillis()
+                            == Long.MAX_VALUE;
+                });
+
+        assertThat(swap(id(1), 0, "one").getRegionError().hasSessionExpired()).isTrue();
     }
 
     private void awaitAllForgotten() {

@@ -18,6 +18,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.admission.ReadLimits;
@@ -74,7 +75,9 @@ class RequestPathTest {
                     return !protectsSecret || !keys.contains(Bytes.utf8("secret"));
                 };
         StoreOptions options =
-                StoreOptions.defaults().withAuthorizer(authorizer).withMeterRegistry(meters);
+                StoreOptions.defaults()
+                        .withAuthorizer(authorizer)
+                        .withEnvironment(ServerEnvironment.DEFAULT.withMeterRegistry(meters));
         store = new ServedStore(dataDir, options, ReadLimits.DEFAULT, _ -> {});
     }
 

@@ -11,6 +11,7 @@ import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.admission.ReadLimits;
+import io.grpc.InsecureServerCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.ManagedChannelBuilder;
 import java.nio.file.Path;
@@ -49,6 +50,7 @@ final class ServedStore implements AutoCloseable {
         server =
                 RpcServer.start(
                         HostAndPort.parse("127.0.0.1:0"),
+                        InsecureServerCredentials.create(),
                         List.of(service),
                         Duration.ofSeconds(5),
                         loops);

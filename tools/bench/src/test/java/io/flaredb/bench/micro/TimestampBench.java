@@ -2,7 +2,6 @@ package io.flaredb.bench.micro;
 
 import io.flaredb.pd.tso.HighWaterMarkStore;
 import io.flaredb.pd.tso.TimestampOracle;
-import io.flaredb.pd.tso.WallClock;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import org.openjdk.jmh.annotations.Benchmark;
@@ -47,7 +46,7 @@ public class TimestampBench {
                     }
                 };
         // Use a large window, because this benchmark allocates faster than the clock advances.
-        oracle = TimestampOracle.start(memory, WallClock.SYSTEM, Duration.ofHours(1));
+        oracle = TimestampOracle.start(memory, System::currentTimeMillis, Duration.ofHours(1));
     }
 
     /** Stops the oracle's background thread. */

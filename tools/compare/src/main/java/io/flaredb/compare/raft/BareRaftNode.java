@@ -14,6 +14,8 @@ import io.flaredb.rpc.poll.BusyPoll;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.InsecureServerCredentials;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -62,10 +64,12 @@ final class BareRaftNode {
                         engine,
                         RaftOptions.defaults(CLUSTER, self),
                         store -> addresses.get(Math.toIntExact(store - 1)),
+                        InsecureChannelCredentials.create(),
                         BareRaftNode::fail);
         RpcServer server =
                 RpcServer.start(
                         addresses.get(Math.toIntExact(self - 1)),
+                        InsecureServerCredentials.create(),
                         List.of(host.service()),
                         STOP_GRACE);
         server.becomeReady();
