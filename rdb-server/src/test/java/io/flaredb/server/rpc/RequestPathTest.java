@@ -27,6 +27,7 @@ import io.flaredb.server.request.Authorizer;
 import io.flaredb.server.request.CallerIdentity;
 import io.flaredb.server.request.Permission;
 import io.flaredb.server.request.RequestContext;
+import io.flaredb.storage.RegionId;
 import io.grpc.CallOptions;
 import io.grpc.MethodDescriptor;
 import io.grpc.MethodDescriptor.PrototypeMarshaller;
@@ -39,6 +40,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -222,6 +225,41 @@ class RequestPathTest {
         assertThat(readers.getLast().getName()).startsWith("read-");
     }
 
+    @Test
+    void writesOfOneStreamMessageShareOneLogEntry() {
+        RegionId region = new RegionId(store.context().getRegionId());
+        call(Transport.DIRECT, KvMethod.RAW_PUT, put(KEY));
+        long before = store.node().engine().appliedIndex(region);
+        var message = BatchCommandsRequest.newBuilder();
+        for (int id = 0; id < 20; id++) {
+            message.addCommandsBuilder().setId(id).setRawPut(put(KEY));
+        }
+
+        ClientCalls.blockingServerStreamingCall(
+                        store.channel(),
+                        FlareKvGrpc.getBatchCommandsMethod(),
+                        CallOptions.DEFAULT,
+                        message.build())
+                .forEachRemaining(_ -> {});
+
+        assertThat(store.node().engine().appliedIndex(region)).isEqualTo(before + 1);
+    }
+
+    @Test
+    void servesStreamGetFromMemoryWhileAllReadThreadsAreBusy() {
+        call(Transport.DIRECT, KvMethod.RAW_PUT, put(KEY));
+        CountDownLatch release = new CountDownLatch(1);
+        for (int i = 0; i < ReadLimits.DEFAULT.threads(); i++) {
+            DirectCalls.blockReadThread(store.node(), release);
+        }
+        try {
+            assertThat(call(Transport.STREAM, KvMethod.RAW_GET, get(KEY)).getValue())
+                    .isEqualTo(KEY);
+        } finally {
+            release.countDown();
+        }
+    }
+
     private static RequestContext recordingReader(List<Thread> readers, boolean mayBlock) {
         return new RequestContext() {
             @Override
@@ -259,7 +297,7 @@ class RequestPathTest {
                 ClientCalls.blockingUnaryCall(
                                 store.channel(),
                                 FlareKvGrpc.getBatchCommandsMethod(),
-                                CallOptions.DEFAULT,
+                                CallOptions.DEFAULT.withDeadlineAfter(20, TimeUnit.SECONDS),
                                 BatchCommandsRequest.newBuilder()
                                         .addCommands(batching.wrapRequest(1, request))
                                         .build())
