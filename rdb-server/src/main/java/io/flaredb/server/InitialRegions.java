@@ -6,12 +6,12 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a store asks for if the cluster has no regions yet. All stores of a new cluster must ask for
- * the same.
+ * The regions that a store requests when it bootstraps a cluster. All stores of a new cluster must
+ * request the same regions.
  *
- * @param replicas how many stores hold each region, and so how many must come together before there
- *     are any; 1 to 7
- * @param splitKeys where the key space is cut, ascending and without repeats; none: one region
+ * @param replicas the number of replicas of each region, between 1 and 7. Bootstrap waits for this
+ *     many stores.
+ * @param splitKeys the region boundaries in strictly ascending order, or empty for a single region
  */
 public record InitialRegions(int replicas, List<Bytes> splitKeys) {
     /** One region with one replica. */
@@ -23,23 +23,26 @@ public record InitialRegions(int replicas, List<Bytes> splitKeys) {
         splitKeys = List.copyOf(splitKeys);
         if (replicas < 1 || replicas > MAX_REPLICAS) {
             throw new IllegalArgumentException(
-                    "initial-replicas is " + replicas + ": allowed are 1 to " + MAX_REPLICAS);
+                    "initial-replicas is "
+                            + replicas
+                            + "; it must be between 1 and "
+                            + MAX_REPLICAS);
         }
-        Bytes before = Bytes.EMPTY;
+        Bytes previous = Bytes.EMPTY;
         for (Bytes key : splitKeys) {
             @Nullable String problem = SizeLimits.keyProblem(key.size());
             if (problem != null) {
                 throw new IllegalArgumentException("initial-regions: " + problem);
             }
-            if (key.compareTo(before) <= 0) {
+            if (key.compareTo(previous) <= 0) {
                 throw new IllegalArgumentException(
                         "initial-regions has "
                                 + key
                                 + " after "
-                                + before
-                                + ": split keys must ascend, each once");
+                                + previous
+                                + "; split keys must be in strictly ascending order");
             }
-            before = key;
+            previous = key;
         }
     }
 }

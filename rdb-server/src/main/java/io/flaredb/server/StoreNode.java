@@ -46,12 +46,9 @@ import org.slf4j.LoggerFactory;
  */
 public final class StoreNode implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(StoreNode.class);
-    private static final long QUIET_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final long POLL_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
-    /**
-     * How long what was accepted may take once a store stops: first the writes, then the reads,
-     * then the calls.
-     */
+    /** The time that shutdown allows for each of its phases: draining writes, reads and calls. */
     static final Duration STOP_GRACE = Duration.ofSeconds(10);
 
     private final StorageEngine engine;
@@ -62,9 +59,9 @@ public final class StoreNode implements AutoCloseable {
     private final RegionRouter router;
     private final KvHandler handler;
     private volatile StoreIdentity identity;
-    private volatile @Nullable StoreRuntime membership; // null: has not joined
+    private volatile @Nullable StoreRuntime runtime; // null until the store has joined a cluster
     private volatile boolean failed;
-    private volatile boolean handedOver;
+    private volatile boolean drained;
 
     private StoreNode(
             StorageEngine engine,
@@ -91,12 +88,12 @@ public final class StoreNode implements AutoCloseable {
     }
 
     /**
-     * Opens the data folder, creating it if need be.
+     * Opens the data directory, and creates it if it does not exist.
      *
-     * @param onFatal called at most a few times, from any thread, with what the store must not go
-     *     on after, say corruption or a disk that fails; the callee ends the process
-     * @throws io.flaredb.storage.StorageException if the folder is in use, not a store's, or
-     *     corrupt
+     * @param onFatal called from any thread, possibly more than once, with an unrecoverable error
+     *     such as corruption or a disk failure. It should terminate the process.
+     * @throws io.flaredb.storage.StorageException if the directory is in use, does not belong to a
+     *     store, or is corrupt
      */
     public static StoreNode open(Path dataDir, StoreOptions options, Consumer<Throwable> onFatal) {
         StorageEngine engine = StorageEngine.open(dataDir, options.storage(), ProcessRole.STORE);
@@ -106,7 +103,7 @@ public final class StoreNode implements AutoCloseable {
                             .orElseGet(() ->
                                     new StoreIdentity(ProcessRole.STORE, UUID.randomUUID(), 0, 0));
             if (engine.identity().isEmpty()) {
-                // Before the first registration, so that a repeat of it after a crash is one.
+                // Persist the UUID first, so that registration is idempotent across a crash.
                 engine.writeIdentity(identity);
             }
             return new StoreNode(engine, identity, options, onFatal);
@@ -117,35 +114,35 @@ public final class StoreNode implements AutoCloseable {
     }
 
     /**
-     * Makes the store a member of the placement driver's cluster. A new store asks for the
-     * cluster's first regions; it takes those it is given exactly once, since a replica that comes
-     * back empty under its old peer id would break the promises it made.
+     * Joins the placement driver's cluster. A new store also requests bootstrap. It creates its
+     * bootstrap replicas only once, because a replica that restarts empty under its old peer ID
+     * would lose its votes and acknowledged entries.
      *
-     * @param address where clients and other stores reach this store, "host:port"; empty: nowhere
-     * @return how many other stores have yet to come before the cluster can begin: to be repeated;
-     *     0: the store is a member
+     * @param address the advertised {@code host:port}, or empty if the store has no network address
+     * @return 0 if the store has joined. Otherwise, the number of stores that bootstrap is still
+     *     waiting for; the caller must retry.
      */
-    public synchronized int join(PdClient placement, String address) {
-        engine.checkFolder(); // the disk may have been mounted while it waited
-        StoreIdentity known = identity;
+    public synchronized int join(PdClient pd, String address) {
+        engine.checkFolder(); // a disk may have been mounted over it since the last attempt
+        StoreIdentity stored = identity;
         RegisterStoreResponse registered =
-                placement.register(
+                pd.register(
                         RegisterStoreRequest.newBuilder()
-                                .setStoreUuid(ByteString.copyFrom(UuidBytes.encode(known.uuid())))
-                                .setClusterId(known.clusterId())
-                                .setStoreId(known.storeId())
+                                .setStoreUuid(ByteString.copyFrom(UuidBytes.encode(stored.uuid())))
+                                .setClusterId(stored.clusterId())
+                                .setStoreId(stored.storeId())
                                 .setAddress(address)
                                 .setLogPosition(engine.replicas().durableLogPosition())
                                 .setAllowDataLoss(options.allowDataLoss())
                                 .build());
-        StoreIdentity member =
+        StoreIdentity joined =
                 new StoreIdentity(
                         ProcessRole.STORE,
-                        known.uuid(),
+                        stored.uuid(),
                         registered.getClusterId(),
                         registered.getStoreId());
-        if (!member.equals(known)) {
-            BootstrapResponse bootstrap = placement.bootstrap(firstRegions(member));
+        if (!joined.equals(stored)) {
+            BootstrapResponse bootstrap = pd.bootstrap(bootstrapRequest(joined));
             if (!bootstrap.getBootstrapped()) {
                 return Math.max(1, bootstrap.getMissingStores());
             }
@@ -153,29 +150,28 @@ public final class StoreNode implements AutoCloseable {
                 engine.putRegion(new RegionId(region.getId()), region.toByteArray());
             }
             if (bootstrap.getRegionsCount() == 0) {
-                warnOfFewerReplicas(placement, member);
+                warnIfUnderReplicated(pd, joined);
             }
-            engine.writeIdentity(member); // last: what is not finished is begun again
-            identity = member;
+            engine.writeIdentity(joined); // last, so that an interrupted join is retried
+            identity = joined;
         }
-        membership = StoreRuntime.of(address, engine, member, placement, options, this::fail);
+        runtime = StoreRuntime.of(address, engine, joined, pd, options, this::fail);
         return 0;
     }
 
-    /** The first store may have been started without being told how many there are to be. */
-    private void warnOfFewerReplicas(PdClient placement, StoreIdentity member) {
-        int wanted = options.initialRegions().replicas();
-        int there =
-                placement
-                        .region(member.clusterId(), Bytes.EMPTY)
+    /** Warns if the first store bootstrapped the cluster with a lower replica count. */
+    private void warnIfUnderReplicated(PdClient pd, StoreIdentity joined) {
+        int requested = options.initialRegions().replicas();
+        int actual =
+                pd.region(joined.clusterId(), Bytes.EMPTY)
                         .map(Region::getPeersCount)
-                        .orElse(wanted);
-        if (there < wanted) {
+                        .orElse(requested);
+        if (actual < requested) {
             log.warn(
-                    "the cluster has begun with fewer replicas of each region, {} instead of {}:"
-                            + " add some with region add-peer",
-                    there,
-                    wanted);
+                    "the cluster was bootstrapped with {} replicas per region instead"
+                            + " of {}; add replicas with region add-peer",
+                    actual,
+                    requested);
         }
     }
 
@@ -184,11 +180,11 @@ public final class StoreNode implements AutoCloseable {
         onFatal.accept(reason);
     }
 
-    private BootstrapRequest firstRegions(StoreIdentity member) {
+    private BootstrapRequest bootstrapRequest(StoreIdentity joined) {
         BootstrapRequest.Builder request =
                 BootstrapRequest.newBuilder()
-                        .setClusterId(member.clusterId())
-                        .setStoreId(member.storeId())
+                        .setClusterId(joined.clusterId())
+                        .setStoreId(joined.storeId())
                         .setReplicas(options.initialRegions().replicas());
         for (Bytes key : options.initialRegions().splitKeys()) {
             request.addSplitKeys(UnsafeByteOperations.unsafeWrap(key.unsafeArray()));
@@ -196,49 +192,49 @@ public final class StoreNode implements AutoCloseable {
         return request.build();
     }
 
-    /** What other stores call to replicate: to be served before {@link #start}. */
+    /** Returns the Raft transport service, which must be served before {@link #start}. */
     public BindableService replication() {
-        return member().host().service();
+        return requireRuntime().host().service();
     }
 
     /** Starts the replicas and the heartbeats. */
     public synchronized void start() {
-        member().start();
+        requireRuntime().start();
     }
 
     /**
-     * Waits until each replica knows its leader; with a replica that is alone in its group, until
-     * everything in its log is applied.
+     * Waits until every replica knows its leader. A region's only replica becomes leader after it
+     * has applied its log.
      *
-     * @return false: some still do not after {@code limit}, or when this thread was interrupted,
-     *     whose flag stays set
+     * @return false if {@code timeout} elapsed or the thread was interrupted. The interrupt flag
+     *     stays set.
      */
-    public boolean awaitLeaders(Duration limit) {
-        long deadlineNanos = System.nanoTime() + limit.toNanos();
+    public boolean awaitLeaders(Duration timeout) {
+        long deadlineNanos = System.nanoTime() + timeout.toNanos();
         for (RegionPeer region : regions()) {
             while (region.state().leader() == null) {
                 if (System.nanoTime() - deadlineNanos >= 0
                         || Thread.currentThread().isInterrupted()) {
                     return false;
                 }
-                LockSupport.parkNanos(QUIET_CHECK_NANOS);
+                LockSupport.parkNanos(POLL_INTERVAL_NANOS);
             }
         }
         return true;
     }
 
-    /** Who this store is; cluster and store id are 0 until it has joined. */
+    /** Returns the store's identity. The cluster ID and store ID are 0 until it has joined. */
     public StoreIdentity identity() {
         return identity;
     }
 
-    /** The replicas on this store; none until it has started. */
+    /** Returns the replicas on this store. Empty until the store has started. */
     public Collection<RegionPeer> regions() {
-        StoreRuntime member = membership;
-        return member == null ? List.of() : member.regions().all();
+        StoreRuntime current = runtime;
+        return current == null ? List.of() : current.regions().all();
     }
 
-    /** What the regions' data lies in: for reading. */
+    /** Returns the storage engine. Callers must only read from it. */
     public StorageEngine engine() {
         return engine;
     }
@@ -252,9 +248,9 @@ public final class StoreNode implements AutoCloseable {
                 .toList();
     }
 
-    /** Changes of regions' members and leaders. */
+    /** Returns the coordinator of configuration changes and leadership transfers. */
     public ConfChangeCoordinator confChanges() {
-        return member().confChanges();
+        return requireRuntime().confChanges();
     }
 
     /** Returns the handler for key-value requests. */
@@ -273,44 +269,43 @@ public final class StoreNode implements AutoCloseable {
      * @throws RegionException RegionNotFound
      */
     public RegionPeer regionOf(Bytes key) {
-        return member().regions().ofKey(key);
+        return requireRuntime().regions().ofKey(key);
     }
 
     private @Nullable PeerRegistry peersIfJoined() {
-        StoreRuntime member = membership;
-        return member == null ? null : member.regions();
+        StoreRuntime current = runtime;
+        return current == null ? null : current.regions();
     }
 
-    private StoreRuntime member() {
-        StoreRuntime member = membership;
-        if (member == null) {
+    private StoreRuntime requireRuntime() {
+        StoreRuntime current = runtime;
+        if (current == null) {
             throw new IllegalStateException("the store has not joined a cluster yet");
         }
-        return member;
+        return current;
     }
 
     /**
-     * Gets ready to close: takes no more writes (they are refused with ServerIsBusy: once
-     * leadership is handed over their client is told who leads), hands leadership to other stores
-     * where there are any, for an election timeout at most, then waits for the writes that were
-     * accepted, for 10 s at most. Repeating it does nothing. A store that has failed can do
-     * neither.
+     * Prepares for shutdown. New writes are rejected with {@code ServerIsBusy} until leadership has
+     * moved, and then with {@code NotLeader}. The method waits up to one election timeout for the
+     * leadership transfers, and up to 10 s for in-flight writes. A store that has failed skips both
+     * waits. Idempotent.
      */
     public void drain() {
         writeAdmission.close();
-        StoreRuntime member = membership;
-        if (member == null || failed || handedOver) {
+        StoreRuntime current = runtime;
+        if (current == null || failed || drained) {
             return;
         }
-        handedOver = true;
-        member.transferAllLeadership(options.electionTimeout());
+        drained = true;
+        current.transferAllLeadership(options.electionTimeout());
         long deadlineNanos = System.nanoTime() + STOP_GRACE.toNanos();
         while (!writeAdmission.isIdle()) {
             if (System.nanoTime() - deadlineNanos >= 0) {
-                log.warn("writes have no outcome after {}, and are left so", STOP_GRACE);
+                log.warn("writes are still in flight after {}; continuing shutdown", STOP_GRACE);
                 return;
             }
-            LockSupport.parkNanos(QUIET_CHECK_NANOS);
+            LockSupport.parkNanos(POLL_INTERVAL_NANOS);
         }
     }
 
@@ -321,14 +316,14 @@ public final class StoreNode implements AutoCloseable {
      */
     @Override
     public synchronized void close() {
-        StoreRuntime member = membership;
-        if (member != null) {
-            member.heartbeats().close();
+        StoreRuntime current = runtime;
+        if (current != null) {
+            current.heartbeats().close();
             drain();
         }
         readPool.drain(STOP_GRACE);
-        if (member != null) {
-            member.close();
+        if (current != null) {
+            current.close();
         }
         engine.close();
         readPool.close();

@@ -23,7 +23,7 @@ import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** What a store has once it is a member of a cluster: its replicas, and whom it talks to. */
+/** The components that a store creates after it has joined a cluster. */
 record StoreRuntime(
         RaftHost host,
         PeerRegistry regions,
@@ -33,19 +33,19 @@ record StoreRuntime(
     private static final Logger log = LoggerFactory.getLogger(StoreRuntime.class);
 
     /**
-     * Nothing runs yet.
+     * Creates the components without starting them.
      *
-     * @param address as registered
+     * @param address the store's advertised address
      */
     static StoreRuntime of(
             String address,
             StorageEngine engine,
             StoreIdentity self,
-            PdClient placement,
+            PdClient pd,
             StoreOptions options,
             Consumer<Throwable> onFatal) {
-        StoreAddressCache directory = new StoreAddressCache();
-        directory.update(placement.stores(self.clusterId()));
+        StoreAddressCache addresses = new StoreAddressCache();
+        addresses.update(pd.stores(self.clusterId()));
         RaftHost host =
                 RaftHost.open(
                         engine,
@@ -54,21 +54,21 @@ record StoreRuntime(
                                 self.storeId(),
                                 RaftTiming.of(options.electionTimeout()),
                                 options.snapshotCount()),
-                        directory,
+                        addresses,
                         options.environment().channelCredentials(),
                         onFatal);
         HeartbeatScheduler heartbeats = new HeartbeatScheduler(options.heartbeatInterval());
-        ConfChangeCoordinator changes =
+        ConfChangeCoordinator confChanges =
                 new ConfChangeCoordinator(
                         new GrpcStoreAdminClient(
-                                directory,
+                                addresses,
                                 options.environment().channelCredentials(),
-                                () -> directory.update(placement.stores(self.clusterId())),
+                                () -> addresses.update(pd.stores(self.clusterId())),
                                 self.clusterId(),
                                 region ->
                                         engine.approximateSizesBytes(
                                                         List.of(RegionPeer.rangeOf(region)))[0]),
-                        () -> placement.allocatePeerId(self.clusterId()),
+                        () -> pd.allocatePeerId(self.clusterId()),
                         options.electionTimeout());
         PeerRegistry regions =
                 new PeerRegistry(
@@ -76,32 +76,32 @@ record StoreRuntime(
                         self.storeId(),
                         host,
                         options.environment().clock(),
-                        region -> changed(region, changes, heartbeats),
+                        region -> onRegionChanged(region, confChanges, heartbeats),
                         onFatal);
-        HeartbeatTask report =
+        HeartbeatTask heartbeatTask =
                 new HeartbeatTask(
                         self,
                         address,
                         engine,
-                        placement,
-                        directory,
+                        pd,
+                        addresses,
                         regions,
-                        changes,
+                        confChanges,
                         options.sessionTtl(),
                         options.environment().clock(),
                         onFatal);
-        return new StoreRuntime(host, regions, changes, heartbeats, report);
+        return new StoreRuntime(host, regions, confChanges, heartbeats, heartbeatTask);
     }
 
-    /** Leader or members of a region are others now. */
-    private static void changed(
-            RegionPeer region, ConfChangeCoordinator changes, HeartbeatScheduler heartbeats) {
+    /** Called when a region's leader or configuration has changed. */
+    private static void onRegionChanged(
+            RegionPeer region, ConfChangeCoordinator confChanges, HeartbeatScheduler heartbeats) {
         if (region.isLeader()) {
             Thread.ofVirtual()
-                    .name("new-leader")
+                    .name("leader-init")
                     .start(() -> {
                         ConfChangeCoordinator.syncDescriptor(region);
-                        changes.transferToPreferredLeader(region);
+                        confChanges.transferToPreferredLeader(region);
                     });
         }
         heartbeats.trigger();
@@ -113,22 +113,28 @@ record StoreRuntime(
         heartbeats.start(heartbeatTask);
     }
 
-    /** Hands leadership to other stores where there are any, for so long at most. */
-    void transferAllLeadership(Duration limit) {
-        List<CompletableFuture<?>> handedOver =
+    /**
+     * Transfers leadership of all replicated regions to other stores, waiting up to {@code
+     * timeout}.
+     */
+    void transferAllLeadership(Duration timeout) {
+        List<CompletableFuture<?>> transfers =
                 regions.all().stream()
                         .filter(region ->
                                 region.isLeader() && region.descriptor().getPeersCount() > 1)
                         .<CompletableFuture<?>>map(region ->
                                 CompletableFuture.runAsync(
                                         () -> confChanges.transferLeaderToAnyPeer(region),
-                                        work -> Thread.ofVirtual().name("hand-over").start(work)))
+                                        work ->
+                                                Thread.ofVirtual()
+                                                        .name("leader-transfer")
+                                                        .start(work)))
                         .toList();
         try {
-            CompletableFuture.allOf(handedOver.toArray(CompletableFuture[]::new))
-                    .get(limit.toMillis(), TimeUnit.MILLISECONDS);
+            CompletableFuture.allOf(transfers.toArray(CompletableFuture[]::new))
+                    .get(timeout.toMillis(), TimeUnit.MILLISECONDS);
         } catch (ExecutionException | TimeoutException e) {
-            log.info("leadership is not handed over everywhere: {}", e.toString());
+            log.info("leadership transfer did not complete for all regions: {}", e.toString());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

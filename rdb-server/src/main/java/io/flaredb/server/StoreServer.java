@@ -22,44 +22,46 @@ import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** A store that serves over gRPC and is a member of a placement driver's cluster. Thread-safe. */
+/** Serves a {@link StoreNode} over gRPC as a member of a cluster. Thread-safe. */
 public final class StoreServer implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(StoreServer.class);
 
-    /** A wait this short is told to nobody: things that start together find each other. */
-    private static final long PATIENCE_NANOS = TimeUnit.SECONDS.toNanos(5);
+    /** Shorter waits are not logged, because they are normal when processes start together. */
+    private static final long LOG_WAIT_AFTER_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     private static final long JOIN_RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
-    /** Longer than it ever takes to apply what is left of a log. */
-    private static final long APPLYING_NANOS = TimeUnit.MINUTES.toNanos(5);
+    /** A generous upper bound on the time to replay a Raft log at startup. */
+    private static final long MAX_LOG_REPLAY_NANOS = TimeUnit.MINUTES.toNanos(5);
 
     private static final long READY_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
 
     private final StoreNode node;
-    private final KvService keys;
+    private final KvService kvService;
     private final RpcServer server;
-    private final GrpcPdClient placement;
+    private final GrpcPdClient pd;
 
-    private StoreServer(StoreNode node, KvService keys, RpcServer server, GrpcPdClient placement) {
+    private StoreServer(StoreNode node, KvService kvService, RpcServer server, GrpcPdClient pd) {
         this.node = node;
-        this.keys = keys;
+        this.kvService = kvService;
         this.server = server;
-        this.placement = placement;
+        this.pd = pd;
     }
 
     /**
-     * Opens the data folder, listens, and joins the cluster; returns once clients are served.
+     * Opens the data directory, starts listening and joins the cluster. Returns when the store is
+     * serving clients.
      *
-     * @param listen port 0 takes any free port
-     * @param placementDriver waited for as long as {@link StoreOptions#joinTimeout()} says
-     * @param onFatal as for {@link StoreNode#open}
-     * @throws io.flaredb.storage.StorageException if the folder is in use, not a store's, or
-     *     corrupt
-     * @throws io.flaredb.rpc.CannotListenException if the address is taken
-     * @throws PdException if the placement driver refuses the store or does not answer
-     * @throws CancellationException if this thread is interrupted while the store joins, whose flag
-     *     is cleared as {@link InterruptedException} does it
+     * @param listen the listen address; port 0 selects a free port
+     * @param placementDriver the PD address, which is retried for up to {@link
+     *     StoreOptions#joinTimeout()}
+     * @param onFatal see {@link StoreNode#open}
+     * @throws io.flaredb.storage.StorageException if the directory is in use, does not belong to a
+     *     store, or is corrupt
+     * @throws io.flaredb.rpc.CannotListenException if the address is in use
+     * @throws PdException if the placement driver rejects the store or does not respond
+     * @throws CancellationException if the thread is interrupted while the store is joining. The
+     *     interrupt flag is cleared.
      */
     public static StoreServer start(
             Path dataDir,
@@ -68,43 +70,44 @@ public final class StoreServer implements AutoCloseable {
             StoreOptions options,
             Consumer<Throwable> onFatal) {
         AtomicBoolean failed = new AtomicBoolean();
-        Consumer<Throwable> noted =
+        Consumer<Throwable> recordFailure =
                 failure -> {
-                    onFatal.accept(failure); // first: who looks after this one must find it
+                    // first, so that the caller has it when start() returns
+                    onFatal.accept(failure);
                     failed.set(true);
                 };
-        StoreNode node = StoreNode.open(dataDir, options, noted);
-        GrpcPdClient placement =
+        StoreNode node = StoreNode.open(dataDir, options, recordFailure);
+        GrpcPdClient pd =
                 new GrpcPdClient(placementDriver, options.environment().channelCredentials());
         EventLoops loops = new EventLoops();
-        KvService keys =
+        KvService kvService =
                 new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
         RpcServer server;
         try {
-            // Listening comes before joining: the real port is what gets registered. Until then
-            // the node has no regions to answer for.
+            // Listen before joining, because the store registers its actual port. Until it has
+            // joined, the node has no regions to serve.
             server =
                     RpcServer.start(
                             listen,
                             options.environment().serverCredentials(),
-                            List.of(keys),
+                            List.of(kvService),
                             StoreNode.STOP_GRACE,
                             loops);
         } catch (RuntimeException e) {
-            placement.close();
+            pd.close();
             node.close();
             throw e;
         }
-        StoreServer started = new StoreServer(node, keys, server, placement);
+        StoreServer started = new StoreServer(node, kvService, server, pd);
         try {
             started.join(dataDir, options);
             server.add(node.replication());
             server.add(new RegionService(node.router(), node.confChanges()));
             node.start();
-            // Leaders learn of a new address with their next heartbeat.
-            Duration leaderless =
+            // Leaders learn a changed address at their next heartbeat.
+            Duration leaderlessTimeout =
                     options.electionTimeout().multipliedBy(3).plus(options.heartbeatInterval());
-            if (started.awaitAllMissed(failed, leaderless)) {
+            if (started.awaitCatchUp(failed, leaderlessTimeout)) {
                 server.becomeReady();
             }
             return started;
@@ -117,35 +120,35 @@ public final class StoreServer implements AutoCloseable {
     private void join(Path dataDir, StoreOptions options) {
         long startNanos = System.nanoTime();
         long deadlineNanos = startNanos + options.joinTimeout().toNanos();
-        String told = "";
+        String logged = "";
         while (true) {
             String waitingFor;
-            String why = "";
+            String detail = "";
             try {
-                int missing = node.join(placement, server.address().toString());
-                if (missing == 0) {
+                int missingStores = node.join(pd, server.address().toString());
+                if (missingStores == 0) {
                     return;
                 }
                 waitingFor =
-                        missing
-                                + (missing == 1 ? " more store" : " more stores")
-                                + " to begin the cluster with";
-                // However long it takes: the placement driver is there, and so is this store.
+                        missingStores
+                                + (missingStores == 1 ? " more store" : " more stores")
+                                + " to bootstrap the cluster";
+                // The join timeout applies only while PD is unavailable.
                 deadlineNanos = System.nanoTime() + options.joinTimeout().toNanos();
             } catch (PdException e) {
                 if (!e.isRetryable()) {
-                    throw e.isRejection() ? e.withPrefix("data folder " + dataDir) : e;
+                    throw e.isRejection() ? e.withPrefix("data directory " + dataDir) : e;
                 }
                 if (System.nanoTime() - deadlineNanos >= 0) {
                     throw e;
                 }
                 waitingFor = "the placement driver";
-                why = ": " + e.getMessage(); // its words may differ each time
+                detail = ": " + e.getMessage(); // may differ between attempts
             }
-            boolean worthTelling = System.nanoTime() - startNanos >= PATIENCE_NANOS;
-            if (worthTelling && !waitingFor.equals(told)) {
-                log.warn("waiting for {}{}", waitingFor, why);
-                told = waitingFor;
+            boolean shouldLog = System.nanoTime() - startNanos >= LOG_WAIT_AFTER_NANOS;
+            if (shouldLog && !waitingFor.equals(logged)) {
+                log.warn("waiting for {}{}", waitingFor, detail);
+                logged = waitingFor;
             }
             LockSupport.parkNanos(JOIN_RETRY_NANOS);
             if (Thread.interrupted()) {
@@ -155,54 +158,56 @@ public final class StoreServer implements AutoCloseable {
     }
 
     /**
-     * Waits until each replica has all that was committed while the server was away: only then can
-     * its region do without another one.
+     * Waits until every replica has applied the entries that were committed while the store was
+     * down. Only then can its region tolerate the loss of another replica.
      *
-     * @param leaderless how long to wait for regions of which none has a leader: a majority may be
-     *     down for long, and then it is better to say that the server runs than to say nothing
-     * @return false: the server is not ready, since it has failed or is told to end
+     * @param leaderlessTimeout how long to wait while none of the lagging regions has a leader. A
+     *     majority may be down for a long time, so the server then reports ready anyway.
+     * @return false if the store has failed or the thread was interrupted
      */
-    private boolean awaitAllMissed(AtomicBoolean failed, Duration leaderless) {
-        List<RegionPeer> missing = new ArrayList<>(node.regions());
+    private boolean awaitCatchUp(AtomicBoolean failed, Duration leaderlessTimeout) {
+        List<RegionPeer> lagging = new ArrayList<>(node.regions());
         long startNanos = System.nanoTime();
-        long ledNanos = startNanos; // when one of them had a leader last
-        boolean told = false;
+        long lastLeaderNanos = startNanos; // when a lagging region last had a leader
+        boolean logged = false;
         while (!failed.get() && !Thread.currentThread().isInterrupted()) {
-            missing.retainAll(node.regions()); // one may have been removed meanwhile
-            missing.removeIf(StoreServer::hasAllCommitted);
+            lagging.retainAll(node.regions()); // a replica may have been removed
+            lagging.removeIf(StoreServer::isCaughtUp);
             long nowNanos = System.nanoTime();
-            boolean mayApplyLogs = nowNanos - startNanos < APPLYING_NANOS;
-            if (missing.stream()
+            boolean mayBeReplaying = nowNanos - startNanos < MAX_LOG_REPLAY_NANOS;
+            if (lagging.stream()
                     .anyMatch(region ->
-                            region.state().leader() != null || (mayApplyLogs && isAlone(region)))) {
-                ledNanos = nowNanos;
-            } else if (missing.isEmpty() || nowNanos - ledNanos >= leaderless.toNanos()) {
+                            region.state().leader() != null
+                                    || (mayBeReplaying && isOnlyReplica(region)))) {
+                lastLeaderNanos = nowNanos;
+            } else if (lagging.isEmpty()
+                    || nowNanos - lastLeaderNanos >= leaderlessTimeout.toNanos()) {
                 return true;
             }
-            if (!told && nowNanos - startNanos >= PATIENCE_NANOS) {
+            if (!logged && nowNanos - startNanos >= LOG_WAIT_AFTER_NANOS) {
                 log.warn(
-                        "waiting for what these regions have missed: {}",
-                        missing.stream().map(region -> region.id().toString()).toList());
-                told = true;
+                        "waiting for these regions to catch up: {}",
+                        lagging.stream().map(region -> region.id().toString()).toList());
+                logged = true;
             }
             LockSupport.parkNanos(READY_CHECK_NANOS);
         }
         return false;
     }
 
-    /** Such a replica leads as soon as it has applied its log. */
-    private static boolean isAlone(RegionPeer region) {
+    /** A region's only replica becomes leader as soon as it has applied its log. */
+    private static boolean isOnlyReplica(RegionPeer region) {
         return region.descriptor().getPeersCount() == 1;
     }
 
-    private static boolean hasAllCommitted(RegionPeer region) {
+    private static boolean isCaughtUp(RegionPeer region) {
         try {
             if (region.state().leader() == null) {
                 return false;
             }
             region.awaitCatchUp().get();
             return true;
-        } catch (ExecutionException | RegionException e) { // not yet, or nobody leads just now
+        } catch (ExecutionException | RegionException e) { // still lagging, or no leader
             return false;
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -210,28 +215,28 @@ public final class StoreServer implements AutoCloseable {
         }
     }
 
-    /** Where clients are served, with the real port. */
+    /** Returns the listen address, with the actual port. */
     public HostAndPort address() {
         return server.address();
     }
 
-    /** The store behind this server. */
+    /** Returns the node that this server serves. */
     public StoreNode node() {
         return node;
     }
 
     /**
-     * Stops: takes no new writes, hands leadership over, takes no new calls, answers what was
-     * accepted, makes accepted writes durable, closes the data folder. Writes, reads and calls are
-     * each waited for 10 s at most.
+     * Shuts down gracefully: rejects new writes, transfers leadership, stops accepting calls,
+     * completes accepted requests and closes the data directory. Acknowledged writes are durable.
+     * Waits up to 10 s each for writes, reads and calls.
      */
     @Override
     public void close() {
-        node.drain(); // while clients are still told who leads then
+        node.drain(); // first, so that clients are still redirected to the new leaders
         server.stopAccepting();
-        keys.shutdownStreams();
+        kvService.shutdownStreams();
         node.close();
         server.close();
-        placement.close();
+        pd.close();
     }
 }

@@ -24,15 +24,15 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
-/** A placement driver for one store, which remembers what it was asked. */
+/** A fake placement driver for a single store that records its requests. */
 public final class FakePdClient implements PdClient {
     public static final long STORE_ID = 5;
 
-    /** No other test's: the Raft library tells the groups of a JVM apart by it. */
+    /** Unique per test, because JRaft identifies the groups in a JVM by cluster ID. */
     final long clusterId = ThreadLocalRandom.current().nextLong(2, Long.MAX_VALUE);
 
     final List<RegisterStoreRequest> registrations = new ArrayList<>();
-    volatile long logPosition; // that heartbeats are answered with
+    volatile long logPosition; // returned in heartbeat responses
     final List<StoreHeartbeatRequest> storeHeartbeats = new CopyOnWriteArrayList<>();
     final List<RegionHeartbeatRequest> regionHeartbeats = new CopyOnWriteArrayList<>();
     final List<BootstrapRequest> bootstraps = new ArrayList<>();
@@ -44,19 +44,19 @@ public final class FakePdClient implements PdClient {
                             .setEpoch(RegionEpoch.newBuilder().setConfVersion(1).setVersion(1))
                             .addPeers(Peer.newBuilder().setId(1).setStoreId(STORE_ID))
                             .build());
-    volatile long rejectedRegion; // 0: none
+    volatile long rejectedRegion; // 0 for none
     int missingStores;
     boolean failsAfterBootstrap;
-    volatile @Nullable PdException heartbeatFailure; // of heartbeats
+    volatile @Nullable PdException heartbeatFailure; // thrown by store heartbeats
 
-    /** One whose only region holds no keys before this one. */
+    /** Creates a placement driver whose only region starts at {@code start}. */
     public static FakePdClient ofKeysFrom(ByteString start) {
-        FakePdClient placement = new FakePdClient();
-        placement.bootstrapRegions =
-                placement.bootstrapRegions.stream()
+        FakePdClient pd = new FakePdClient();
+        pd.bootstrapRegions =
+                pd.bootstrapRegions.stream()
                         .map(region -> region.toBuilder().setStartKey(start).build())
                         .toList();
-        return placement;
+        return pd;
     }
 
     /** Creates a placement driver whose only region covers {@code [start, end)}. */
@@ -83,7 +83,7 @@ public final class FakePdClient implements PdClient {
             return BootstrapResponse.newBuilder().setMissingStores(missingStores--).build();
         }
         if (failsAfterBootstrap) {
-            throw new IllegalStateException("the answer got lost");
+            throw new IllegalStateException("the response was lost");
         }
         return BootstrapResponse.newBuilder()
                 .setBootstrapped(true)
@@ -94,9 +94,9 @@ public final class FakePdClient implements PdClient {
     @Override
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
         storeHeartbeats.add(request);
-        PdException refused = heartbeatFailure;
-        if (refused != null) {
-            throw refused;
+        PdException failure = heartbeatFailure;
+        if (failure != null) {
+            throw failure;
         }
         return StoreHeartbeatResponse.newBuilder().setLogPosition(logPosition).build();
     }
@@ -104,7 +104,7 @@ public final class FakePdClient implements PdClient {
     @Override
     public RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
         if (request.getRegion().getId() == rejectedRegion) {
-            throw PdException.rejected("refused by this test", new IllegalStateException());
+            throw PdException.rejected("rejected by the test", new IllegalStateException());
         }
         regionHeartbeats.add(request);
         return RegionHeartbeatResponse.getDefaultInstance();

@@ -25,20 +25,23 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.LongStream;
 
 /**
- * A placement driver for several stores and one region, whose descriptor it checks by its epoch.
+ * A fake placement driver for several stores and one region. It rejects conflicting descriptors
+ * with the same epoch.
  */
 final class SharedPdClient implements PdClient {
     final long clusterId = ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE);
     private final TreeMap<Long, String> addresses = new TreeMap<>(); // guarded by this
     private final AtomicLong nextPeerId = new AtomicLong(100);
-    private final Region firstRegion;
-    private Region known; // guarded by this
+    private final Region bootstrapRegion;
+    private Region descriptor; // guarded by this
 
     /**
-     * @param members the stores that hold the region at first, in peers of the same ids
+     * Creates the placement driver.
+     *
+     * @param members the IDs of the region's initial stores, which are also their peer IDs
      */
     SharedPdClient(long... members) {
-        firstRegion =
+        bootstrapRegion =
                 Region.newBuilder()
                         .setId(1)
                         .setEpoch(RegionEpoch.newBuilder().setConfVersion(1).setVersion(1))
@@ -48,12 +51,12 @@ final class SharedPdClient implements PdClient {
                                                 Peer.newBuilder().setId(id).setStoreId(id).build())
                                         .toList())
                         .build();
-        known = firstRegion;
+        descriptor = bootstrapRegion;
     }
 
-    /** The region as its leaders reported it. */
-    synchronized Region known() {
-        return known;
+    /** Returns the newest descriptor that a leader has reported. */
+    synchronized Region descriptor() {
+        return descriptor;
     }
 
     @Override
@@ -66,11 +69,11 @@ final class SharedPdClient implements PdClient {
     @Override
     public BootstrapResponse bootstrap(BootstrapRequest request) {
         boolean isMember =
-                firstRegion.getPeersList().stream()
+                bootstrapRegion.getPeersList().stream()
                         .anyMatch(peer -> peer.getStoreId() == request.getStoreId());
         return BootstrapResponse.newBuilder()
                 .setBootstrapped(true)
-                .addAllRegions(isMember ? List.of(firstRegion) : List.of())
+                .addAllRegions(isMember ? List.of(bootstrapRegion) : List.of())
                 .build();
     }
 
@@ -83,24 +86,24 @@ final class SharedPdClient implements PdClient {
     public synchronized RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
         Region region = request.getRegion();
         long epoch = region.getEpoch().getConfVersion();
-        long knownEpoch = known.getEpoch().getConfVersion();
-        if (epoch == knownEpoch && !region.equals(known)) {
+        long currentEpoch = descriptor.getEpoch().getConfVersion();
+        if (epoch == currentEpoch && !region.equals(descriptor)) {
             throw PdException.rejected(
-                    "another descriptor is known", new IllegalArgumentException());
+                    "a different descriptor has the same epoch", new IllegalArgumentException());
         }
-        if (epoch > knownEpoch) {
-            known = region;
+        if (epoch > currentEpoch) {
+            descriptor = region;
         }
         return RegionHeartbeatResponse.getDefaultInstance();
     }
 
     @Override
-    public long allocatePeerId(long ofCluster) {
+    public long allocatePeerId(long requestClusterId) {
         return nextPeerId.getAndIncrement();
     }
 
     @Override
-    public synchronized List<StoreStatus> stores(long ofCluster) {
+    public synchronized List<StoreStatus> stores(long requestClusterId) {
         Collection<Long> ids = addresses.keySet();
         return ids.stream()
                 .map(id ->
@@ -114,7 +117,7 @@ final class SharedPdClient implements PdClient {
     }
 
     @Override
-    public Optional<Region> region(long ofCluster, Bytes key) {
-        return Optional.of(known());
+    public Optional<Region> region(long requestClusterId, Bytes key) {
+        return Optional.of(descriptor());
     }
 }

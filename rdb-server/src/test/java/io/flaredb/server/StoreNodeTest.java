@@ -29,25 +29,25 @@ import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(60)
 class StoreNodeTest {
-    /** A region that another store leads, and the peer that it may get here. */
-    private static final Region ELSEWHERE =
+    /** A region that another store leads. {@link #LOCAL_PEER} is its new peer on this store. */
+    private static final Region REMOTE_REGION =
             Region.newBuilder()
                     .setId(2)
                     .setEpoch(RegionEpoch.newBuilder().setConfVersion(3).setVersion(1))
                     .addPeers(Peer.newBuilder().setId(8).setStoreId(7))
                     .build();
 
-    private static final Peer HERE =
+    private static final Peer LOCAL_PEER =
             Peer.newBuilder().setId(9).setStoreId(FakePdClient.STORE_ID).build();
 
     private static final StoreOptions OPTIONS =
             StoreOptions.defaults().withHeartbeatInterval(Duration.ofMillis(100));
 
     @TempDir Path dataDir;
-    private final FakePdClient placement = new FakePdClient();
+    private final FakePdClient pd = new FakePdClient();
 
     @Test
-    void theFirstStoreTakesTheFirstRegionAndKeepsItOverARestart() throws Exception {
+    void keepsBootstrapRegionAcrossRestart() throws Exception {
         try (StoreNode node = open()) {
             assertThat(node.regions()).isEmpty();
             start(node);
@@ -57,49 +57,49 @@ class StoreNodeTest {
                     .isFalse();
         }
         try (StoreNode node = open()) {
-            assertThat(node.identity().clusterId()).isEqualTo(placement.clusterId);
+            assertThat(node.identity().clusterId()).isEqualTo(pd.clusterId);
             start(node);
             assertThat(node.regions()).hasSize(1);
             assertThat(node.engine().get(Bytes.utf8("k"))).isEqualTo(Bytes.utf8("v"));
         }
-        assertThat(placement.registrations).hasSize(2);
-        assertThat(placement.registrations.get(1).getStoreUuid())
-                .isEqualTo(placement.registrations.get(0).getStoreUuid());
-        assertThat(placement.registrations.get(1).getClusterId()).isEqualTo(placement.clusterId);
+        assertThat(pd.registrations).hasSize(2);
+        assertThat(pd.registrations.get(1).getStoreUuid())
+                .isEqualTo(pd.registrations.get(0).getStoreUuid());
+        assertThat(pd.registrations.get(1).getClusterId()).isEqualTo(pd.clusterId);
     }
 
     @Test
-    void waitsForOtherStoresAsLongAsTheyAreMissing() {
-        placement.missingStores = 2;
+    void waitsForMissingStoresBeforeBootstrap() {
+        pd.missingStores = 2;
         try (StoreNode node = open()) {
-            assertThat(node.join(placement, "a:1")).isEqualTo(2);
-            assertThat(node.join(placement, "a:1")).isEqualTo(1);
+            assertThat(node.join(pd, "a:1")).isEqualTo(2);
+            assertThat(node.join(pd, "a:1")).isEqualTo(1);
             assertThat(node.identity().storeId()).isZero();
             start(node);
             assertThat(node.regions()).hasSize(1);
         }
-        assertThat(placement.bootstraps).hasSize(3);
+        assertThat(pd.bootstraps).hasSize(3);
     }
 
     @Test
-    void aStoreThatHasItsFirstRegionsNeverAsksForThemAgain() {
+    void requestsBootstrapOnlyOnce() {
         try (StoreNode node = open()) {
             start(node);
         }
         try (StoreNode node = open()) {
             start(node);
         }
-        assertThat(placement.bootstraps).hasSize(1);
+        assertThat(pd.bootstraps).hasSize(1);
     }
 
     @Test
-    void anAnswerLostDuringBootstrapIsMendedByTheNextStart() {
-        placement.failsAfterBootstrap = true;
+    void recoversFromLostBootstrapResponseAfterRestart() {
+        pd.failsAfterBootstrap = true;
         try (StoreNode node = open()) {
-            assertThatThrownBy(() -> node.join(placement, "a:1")).hasMessage("the answer got lost");
+            assertThatThrownBy(() -> node.join(pd, "a:1")).hasMessage("the response was lost");
             assertThat(node.regions()).isEmpty();
         }
-        placement.failsAfterBootstrap = false;
+        pd.failsAfterBootstrap = false;
         try (StoreNode node = open()) {
             start(node);
             assertThat(node.regions()).hasSize(1);
@@ -107,8 +107,8 @@ class StoreNodeTest {
     }
 
     @Test
-    void aStoreThatComesSecondHoldsNoRegion() {
-        placement.bootstrapRegions = List.of();
+    void storeThatJoinsAfterBootstrapHasNoRegions() {
+        pd.bootstrapRegions = List.of();
         try (StoreNode node = open()) {
             start(node);
             assertThat(node.regions()).isEmpty();
@@ -118,40 +118,37 @@ class StoreNodeTest {
     }
 
     @Test
-    void refusesRequestsMeantForAnotherClusterRegionOrEpoch() {
+    void rejectsWrongClusterRegionOrEpoch() {
         try (StoreNode node = open()) {
             start(node);
             Region region = node.regionOf(Bytes.utf8("k")).descriptor();
-            RegionContext right =
+            RegionContext valid =
                     RegionContext.newBuilder()
-                            .setClusterId(placement.clusterId)
+                            .setClusterId(pd.clusterId)
                             .setRegionId(region.getId())
                             .setRegionEpoch(region.getEpoch())
                             .build();
-            assertThat(node.router().leader(right).descriptor()).isEqualTo(region);
-            assertRefused(
-                    node, right.toBuilder().setClusterId(1).build(), KindCase.CLUSTER_MISMATCH);
-            assertRefused(
-                    node, right.toBuilder().setRegionId(2).build(), KindCase.REGION_NOT_FOUND);
-            assertRefused(
-                    node, right.toBuilder().clearRegionEpoch().build(), KindCase.EPOCH_NOT_MATCH);
+            assertThat(node.router().leader(valid).descriptor()).isEqualTo(region);
+            assertRejected(
+                    node, valid.toBuilder().setClusterId(1).build(), KindCase.CLUSTER_MISMATCH);
+            assertRejected(
+                    node, valid.toBuilder().setRegionId(2).build(), KindCase.REGION_NOT_FOUND);
+            assertRejected(
+                    node, valid.toBuilder().clearRegionEpoch().build(), KindCase.EPOCH_NOT_MATCH);
         }
     }
 
     @Test
-    void beforeItHasJoinedItHoldsNoRegionOfAnyCluster() {
+    void returnsRegionNotFoundBeforeJoining() {
         try (StoreNode node = open()) {
             RegionContext context =
-                    RegionContext.newBuilder()
-                            .setClusterId(placement.clusterId)
-                            .setRegionId(1)
-                            .build();
-            assertRefused(node, context, KindCase.REGION_NOT_FOUND);
+                    RegionContext.newBuilder().setClusterId(pd.clusterId).setRegionId(1).build();
+            assertRejected(node, context, KindCase.REGION_NOT_FOUND);
         }
     }
 
     @Test
-    void tellsThePlacementDriverHowItAndItsRegionsAre() throws Exception {
+    void sendsStoreAndRegionHeartbeats() throws Exception {
         try (StoreNode node = open()) {
             start(node);
             RegionPeer region = node.regionOf(Bytes.utf8("k"));
@@ -167,105 +164,108 @@ class StoreNodeTest {
             assertThat(written.getSwapped().getVersion()).isEqualTo(1);
             await().atMost(Duration.ofSeconds(30))
                     .until(() ->
-                            placement.regionHeartbeats.stream()
-                                    .anyMatch(beat -> beat.getAppliedIndex() > 0));
-            var stats = placement.storeHeartbeats.getLast().getStats();
+                            pd.regionHeartbeats.stream()
+                                    .anyMatch(heartbeat -> heartbeat.getAppliedIndex() > 0));
+            var stats = pd.storeHeartbeats.getLast().getStats();
             assertThat(stats.getWritable()).isTrue();
             assertThat(stats.getRegionCount()).isEqualTo(1);
             assertThat(stats.getAvailableBytes()).isBetween(1L, stats.getCapacityBytes());
         }
     }
 
-    /** As a virtual machine does that goes on from a snapshot of an hour ago. */
+    /** Simulates a virtual machine that is restored from an old snapshot. */
     @Test
-    void aStoreThatHasTakenBackWhatItConfirmedEnds() {
+    void failsWhenAcknowledgedWritesWereRolledBack() {
         List<Throwable> fatal = new CopyOnWriteArrayList<>();
         try (StoreNode node = StoreNode.open(dataDir, OPTIONS, fatal::add)) {
             start(node);
+            await().atMost(Duration.ofSeconds(30)).until(() -> !pd.storeHeartbeats.isEmpty());
+            pd.logPosition = pd.storeHeartbeats.getLast().getStats().getLogPosition();
+            int before = pd.storeHeartbeats.size();
             await().atMost(Duration.ofSeconds(30))
-                    .until(() -> !placement.storeHeartbeats.isEmpty());
-            placement.logPosition = placement.storeHeartbeats.getLast().getStats().getLogPosition();
-            int before = placement.storeHeartbeats.size();
-            await().atMost(Duration.ofSeconds(30))
-                    .until(() -> placement.storeHeartbeats.size() >= before + 2);
+                    .until(() -> pd.storeHeartbeats.size() >= before + 2);
             assertThat(fatal).isEmpty();
 
-            placement.logPosition = -1; // unsigned
+            pd.logPosition = -1; // the largest unsigned value
 
             await().atMost(Duration.ofSeconds(30)).until(() -> !fatal.isEmpty());
             assertThat(fatal.getFirst())
-                    .hasMessageContaining("lacks what it has confirmed since it was started");
+                    .hasMessageContaining("has lost writes that it acknowledged since it started");
         }
     }
 
     @Test
-    void aStoreWhoseAddressAnotherHasTakenEnds() {
+    void failsWhenAnotherStoreTakesItsAddress() {
         List<Throwable> fatal = new CopyOnWriteArrayList<>();
         try (StoreNode node = StoreNode.open(dataDir, OPTIONS, fatal::add)) {
             start(node);
-            placement.heartbeatFailure = PdException.rejected("another cluster", new Throwable());
-            int before = placement.storeHeartbeats.size();
+            pd.heartbeatFailure = PdException.rejected("another cluster", new Throwable());
+            int before = pd.storeHeartbeats.size();
             await().atMost(Duration.ofSeconds(30))
-                    .until(() -> placement.storeHeartbeats.size() >= before + 2);
+                    .until(() -> pd.storeHeartbeats.size() >= before + 2);
             assertThat(fatal).isEmpty();
 
             PdException taken =
                     PdException.addressTaken("store 6 has its address", new Throwable());
-            placement.heartbeatFailure = taken;
+            pd.heartbeatFailure = taken;
             await().atMost(Duration.ofSeconds(30)).until(() -> fatal.contains(taken));
         }
     }
 
     @Test
-    void aRegionThatThePlacementDriverRefusesDoesNotHideTheOthers() {
-        Region first = placement.bootstrapRegions.getFirst();
+    void reportsOtherRegionsWhenOneHeartbeatIsRejected() {
+        Region first = pd.bootstrapRegions.getFirst();
         ByteString split = ByteString.copyFromUtf8("m");
-        placement.bootstrapRegions =
+        pd.bootstrapRegions =
                 List.of(
                         first.toBuilder().setEndKey(split).build(),
                         first.toBuilder().setId(2).setStartKey(split).build());
-        for (long refused = 1; refused <= 2; refused++) { // whichever comes first
-            placement.rejectedRegion = refused;
-            placement.regionHeartbeats.clear();
+        for (long rejected = 1; rejected <= 2; rejected++) { // regions are reported in any order
+            pd.rejectedRegion = rejected;
+            pd.regionHeartbeats.clear();
             try (StoreNode node = open()) {
                 start(node);
-                await().atMost(Duration.ofSeconds(20))
-                        .until(() -> !placement.regionHeartbeats.isEmpty());
+                await().atMost(Duration.ofSeconds(20)).until(() -> !pd.regionHeartbeats.isEmpty());
             }
         }
     }
 
     @Test
-    void aReplicaThatCouldNotStartIsNotStored() {
-        Region other = ELSEWHERE.toBuilder().setEndKey(ByteString.copyFromUtf8("b")).build();
-        placement.bootstrapRegions = List.of();
+    void doesNotPersistInvalidReplica() {
+        Region other = REMOTE_REGION.toBuilder().setEndKey(ByteString.copyFromUtf8("b")).build();
+        pd.bootstrapRegions = List.of();
         try (StoreNode node = open()) {
             start(node);
-            assertCannotBeMade(node, other, HERE.toBuilder().clearId().build());
-            assertCannotBeMade(
-                    node, other.toBuilder().addPeers(Peer.getDefaultInstance()).build(), HERE);
-            assertCannotBeMade(
-                    node, other.toBuilder().addPeers(HERE.toBuilder().setId(10)).build(), HERE);
-            assertCannotBeMade(
+            assertInvalidReplica(node, other, LOCAL_PEER.toBuilder().clearId().build());
+            assertInvalidReplica(
+                    node,
+                    other.toBuilder().addPeers(Peer.getDefaultInstance()).build(),
+                    LOCAL_PEER);
+            assertInvalidReplica(
+                    node,
+                    other.toBuilder().addPeers(LOCAL_PEER.toBuilder().setId(10)).build(),
+                    LOCAL_PEER);
+            assertInvalidReplica(
                     node,
                     other.toBuilder().setStartKey(ByteString.copyFromUtf8("c")).build(),
-                    HERE);
+                    LOCAL_PEER);
         }
         try (StoreNode node = open()) {
-            node.join(placement, "a:1");
+            node.join(pd, "a:1");
             node.start();
             assertThat(node.regions()).isEmpty();
         }
     }
 
     @Test
-    void aReplicaIsNotMadeWhereThereIsNoRoomForIt() {
-        placement.bootstrapRegions = List.of();
+    void rejectsReplicaWithoutEnoughDiskSpace() {
+        pd.bootstrapRegions = List.of();
         try (StoreNode node = open()) {
             start(node);
             assertThatThrownBy(() ->
                             node.router()
-                                    .createReplica(placement.clusterId, ELSEWHERE, HERE, 1L << 50))
+                                    .createReplica(
+                                            pd.clusterId, REMOTE_REGION, LOCAL_PEER, 1L << 50))
                     .isInstanceOf(ChangeRejectedException.class)
                     .hasMessageContaining("has no room for");
             assertThat(node.regions()).isEmpty();
@@ -273,43 +273,44 @@ class StoreNodeTest {
     }
 
     @Test
-    void aReplicaIsNotMadeWhereOthersThatAreStillCopiedNeedTheRoom() {
-        Region first = ELSEWHERE.toBuilder().setEndKey(ByteString.copyFromUtf8("m")).build();
+    void reservesDiskSpaceForPendingSnapshots() {
+        Region first = REMOTE_REGION.toBuilder().setEndKey(ByteString.copyFromUtf8("m")).build();
         Region second =
                 first.toBuilder().setId(3).setStartKey(first.getEndKey()).clearEndKey().build();
-        placement.bootstrapRegions = List.of();
+        pd.bootstrapRegions = List.of();
         try (StoreNode node = open()) {
             start(node);
-            long most = node.engine().stats().freeDiskBytes() * 2 / 3;
-            node.router().createReplica(placement.clusterId, first, HERE, most);
+            long sizeBytes = node.engine().stats().freeDiskBytes() * 2 / 3;
+            node.router().createReplica(pd.clusterId, first, LOCAL_PEER, sizeBytes);
             assertThatThrownBy(() ->
-                            node.router().createReplica(placement.clusterId, second, HERE, most))
+                            node.router()
+                                    .createReplica(pd.clusterId, second, LOCAL_PEER, sizeBytes))
                     .isInstanceOf(ChangeRejectedException.class)
                     .hasMessageContaining("has no room for");
 
-            node.router().destroyReplica(placement.clusterId, first, HERE);
-            node.router().createReplica(placement.clusterId, second, HERE, most);
+            node.router().destroyReplica(pd.clusterId, first, LOCAL_PEER);
+            node.router().createReplica(pd.clusterId, second, LOCAL_PEER, sizeBytes);
         }
     }
 
-    private void assertCannotBeMade(StoreNode node, Region region, Peer self) {
-        assertThatThrownBy(() -> node.router().createReplica(placement.clusterId, region, self, 0))
+    private void assertInvalidReplica(StoreNode node, Region region, Peer self) {
+        assertThatThrownBy(() -> node.router().createReplica(pd.clusterId, region, self, 0))
                 .isInstanceOf(IllegalArgumentException.class);
     }
 
     @Test
-    void aReplicaIsMadeOnlyWhenThoseOfBeforeHaveStarted() {
+    void rejectsNewReplicaUntilStoredReplicasHaveStarted() {
         try (StoreNode node = open()) {
             start(node);
         }
-        Region first = placement.bootstrapRegions.getFirst();
+        Region first = pd.bootstrapRegions.getFirst();
         Peer other = first.getPeers(0).toBuilder().setId(9).build();
         try (StoreNode node = open()) {
-            node.join(placement, "a:1");
+            node.join(pd, "a:1");
             assertThatThrownBy(() ->
                             node.router()
                                     .createReplica(
-                                            placement.clusterId,
+                                            pd.clusterId,
                                             first.toBuilder().clearPeers().build(),
                                             other,
                                             0))
@@ -320,7 +321,7 @@ class StoreNodeTest {
     }
 
     @Test
-    void aStoreThatStopsRefusesWritesAndReadsOn() throws Exception {
+    void rejectsWritesButServesReadsWhileDraining() throws Exception {
         try (StoreNode node = open()) {
             start(node);
             RegionPeer region = node.regionOf(Bytes.utf8("k"));
@@ -341,7 +342,7 @@ class StoreNodeTest {
     }
 
     @Test
-    void aFolderInUseIsRefusedByName() {
+    void rejectsDataDirectoryInUseAndReportsItsPath() {
         try (StoreNode _ = open()) {
             assertThatThrownBy(this::open)
                     .isInstanceOf(DataDirectoryInUseException.class)
@@ -350,7 +351,7 @@ class StoreNodeTest {
     }
 
     private void start(StoreNode node) {
-        assertThat(node.join(placement, "a:1")).isZero();
+        assertThat(node.join(pd, "a:1")).isZero();
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
     }
@@ -364,7 +365,7 @@ class StoreNodeTest {
                 });
     }
 
-    private static void assertRefused(StoreNode node, RegionContext context, KindCase expected) {
+    private static void assertRejected(StoreNode node, RegionContext context, KindCase expected) {
         assertThatThrownBy(() -> node.router().leader(context))
                 .isInstanceOfSatisfying(
                         RegionException.class,

@@ -16,8 +16,8 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Several stores of one region in this process, which replicate over loopback; their ids are 1 and
- * up in the order in which they are first started. For one thread.
+ * An in-process cluster of stores that replicate one region over loopback. Store IDs are assigned
+ * from 1 in the order of first start. Not thread-safe.
  */
 public final class TestStores implements AutoCloseable {
     public static final Duration DEADLINE = Duration.ofSeconds(60);
@@ -29,7 +29,7 @@ public final class TestStores implements AutoCloseable {
                     .withHeartbeatInterval(Duration.ofMillis(100));
 
     private final Path dir;
-    private final SharedPdClient placement;
+    private final SharedPdClient pd;
     private final TreeMap<Long, Running> running = new TreeMap<>();
 
     private record Running(StoreNode node, RpcServer server) {
@@ -40,14 +40,16 @@ public final class TestStores implements AutoCloseable {
     }
 
     /**
-     * @param members the stores that hold the region at first, in peers of the same ids
+     * Creates the cluster without starting any store.
+     *
+     * @param members the IDs of the region's initial stores, which are also their peer IDs
      */
     public TestStores(Path dir, long... members) {
         this.dir = dir;
-        this.placement = new SharedPdClient(members);
+        this.pd = new SharedPdClient(members);
     }
 
-    /** Starts a store, or starts it again. */
+    /** Starts or restarts a store. */
     public StoreNode start(long id) {
         StoreNode node = StoreNode.open(dir.resolve("store" + id), OPTIONS, failure -> {});
         RpcServer server =
@@ -57,14 +59,14 @@ public final class TestStores implements AutoCloseable {
                         List.of(),
                         Duration.ofMillis(100));
         running.put(id, new Running(node, server));
-        node.join(placement, server.address().toString());
+        node.join(pd, server.address().toString());
         server.add(node.replication());
         server.add(new RegionService(node.router(), node.confChanges()));
         node.start();
         return node;
     }
 
-    /** Stops a store; nobody is told. */
+    /** Stops a store without notifying the placement driver. */
     public void stop(long id) {
         Running stopping = running.remove(id);
         if (stopping != null) {
@@ -72,7 +74,7 @@ public final class TestStores implements AutoCloseable {
         }
     }
 
-    /** A store that runs. */
+    /** Returns a running store. */
     public StoreNode node(long id) {
         Running found = running.get(id);
         if (found == null) {
@@ -81,23 +83,23 @@ public final class TestStores implements AutoCloseable {
         return found.node();
     }
 
-    /** The replica that leads the region. */
+    /** Waits for a leader and returns it. */
     public RegionPeer leader() {
-        return await().atMost(DEADLINE).until(this::leaderNow, leader -> leader != null);
+        return await().atMost(DEADLINE).until(this::currentLeader, leader -> leader != null);
     }
 
-    /** The same, once the region leads where it begins: a first leader hands over to peer 1. */
+    /** Waits until the initial transfer to the preferred leader, peer 1, is over. */
     public RegionPeer awaitStableLeader() {
         return await().atMost(DEADLINE)
                 .until(
-                        this::leaderNow,
+                        this::currentLeader,
                         leader ->
                                 leader != null
                                         && (leader.self().getId() == 1
                                                 || leader.state().term() > 1));
     }
 
-    private @Nullable RegionPeer leaderNow() {
+    private @Nullable RegionPeer currentLeader() {
         return running.values().stream()
                 .flatMap(each -> each.node().regions().stream())
                 .filter(RegionPeer::isLeader)
@@ -105,13 +107,13 @@ public final class TestStores implements AutoCloseable {
                 .orElse(null);
     }
 
-    /** The region as the placement driver knows it. */
+    /** Returns the placement driver's descriptor of the region. */
     public Region pdDescriptor() {
-        return placement.known();
+        return pd.descriptor();
     }
 
     public long clusterId() {
-        return placement.clusterId;
+        return pd.clusterId;
     }
 
     @Override

@@ -1,16 +1,18 @@
 package io.flaredb.server.admission;
 
 /**
- * What a store reads at once before it answers {@code ServerIsBusy}.
+ * The thread and memory limits for reads. When a limit is reached, the store rejects reads with
+ * {@code ServerIsBusy}. All values must be positive.
  *
- * @param threads that read; more than processors, since reads wait for the disk
- * @param maxQueued most reads that wait for a thread
- * @param maxQueuedBytes of requests whose reads wait for a thread, with 2 KiB for each
- * @param maxResponseBytes size of keys and values at which a scan or batch get ends one response;
- *     by default the whole message is less than 4 MiB, the most that gRPC's clients take unless
- *     told otherwise
- * @param maxUnsentBytes of answers that wait to be sent, because their callers do not take them;
- *     beyond that nothing is read, and conflicts leave their values out
+ * @param threads the number of read threads. It should exceed the number of CPU cores because reads
+ *     block on the disk.
+ * @param maxQueued the maximum number of reads that wait for a thread
+ * @param maxQueuedBytes the maximum total size of queued requests, including 2 KiB of overhead for
+ *     each
+ * @param maxResponseBytes the size of keys and values at which a scan or batch get ends its page.
+ *     The default keeps a message below 4 MiB, the default limit of gRPC clients.
+ * @param maxUnsentBytes the maximum total size of responses that clients have not read yet. Above
+ *     it, reads are rejected and conflicts omit the current value.
  */
 public record ReadLimits(
         int threads,
@@ -19,27 +21,29 @@ public record ReadLimits(
         int maxResponseBytes,
         long maxUnsentBytes) {
 
-    private static final int USUAL_RESPONSE_BYTES = (4 << 20) - (256 << 10);
+    private static final int DEFAULT_RESPONSE_BYTES = (4 << 20) - (256 << 10);
 
     public static final ReadLimits DEFAULT =
             forMachine(
                     Runtime.getRuntime().availableProcessors(), Runtime.getRuntime().maxMemory());
 
-    /** Each thread may have an answer in its hands: all together take an eighth of the heap. */
-    static ReadLimits forMachine(int processors, long heapBytes) {
-        long most = Math.max(2, heapBytes / 8 / USUAL_RESPONSE_BYTES);
+    /**
+     * Limits the thread count so that one full response per thread fits in an eighth of the heap.
+     */
+    static ReadLimits forMachine(int cores, long heapBytes) {
+        long maxThreads = Math.max(2, heapBytes / 8 / DEFAULT_RESPONSE_BYTES);
         return new ReadLimits(
-                (int) Math.min(Math.max(16, 4 * processors), most),
+                (int) Math.min(Math.max(16, 4 * cores), maxThreads),
                 16_384,
                 Math.min(64L << 20, heapBytes / 16),
-                USUAL_RESPONSE_BYTES,
+                DEFAULT_RESPONSE_BYTES,
                 heapBytes / 8);
     }
 
     public ReadLimits {
         requirePositive("threads", threads);
-        requirePositive("max-waiting", maxQueued);
-        requirePositive("max-waiting-bytes", maxQueuedBytes);
+        requirePositive("max-queued", maxQueued);
+        requirePositive("max-queued-bytes", maxQueuedBytes);
         requirePositive("max-response-bytes", maxResponseBytes);
         requirePositive("max-unsent-bytes", maxUnsentBytes);
     }
@@ -47,7 +51,7 @@ public record ReadLimits(
     private static void requirePositive(String name, long value) {
         if (value <= 0) {
             throw new IllegalArgumentException(
-                    "read." + name + " is " + value + ": allowed are 1 and more");
+                    "read." + name + " is " + value + "; it must be at least 1");
         }
     }
 }

@@ -11,19 +11,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The threads that read: daemons, since an embedded store must not keep its program from ending.
- * Thread-safe.
+ * A bounded thread pool for reads that may block on the disk. It uses daemon threads so that an
+ * embedded store does not prevent JVM exit. Thread-safe.
  */
 public final class ReadPool implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(ReadPool.class);
 
     private final ThreadPoolExecutor threads;
     private final ReadLimits limits;
-    private final RequestMemoryBudget waiting;
+    private final RequestMemoryBudget budget;
 
     public ReadPool(ReadLimits limits) {
         this.limits = limits;
-        this.waiting = new RequestMemoryBudget(limits.maxQueuedBytes());
+        this.budget = new RequestMemoryBudget(limits.maxQueuedBytes());
         this.threads =
                 new ThreadPoolExecutor(
                         limits.threads(),
@@ -34,47 +34,47 @@ public final class ReadPool implements AutoCloseable {
                         Thread.ofPlatform().daemon().name("read-", 0).factory());
     }
 
-    /** As {@link #submit(Runnable, int)}, with a request of no size. */
+    /** Equivalent to {@link #submit(Runnable, int)} with a request size of 0. */
     public void submit(Runnable read) {
         submit(read, 0);
     }
 
     /**
-     * Runs a read soon; never blocks.
+     * Queues a read. Never blocks.
      *
-     * @param requestBytes that are held while it waits
-     * @throws RegionException ServerIsBusy, if too many or too much wait already or the pool is
+     * @param requestBytes the memory that the read holds while it is queued
+     * @throws RegionException ServerIsBusy, if the queue or memory budget is full or the pool is
      *     closed
      */
     public void submit(Runnable read, int requestBytes) {
-        if (!waiting.tryReserve(requestBytes)) {
+        if (!budget.tryReserve(requestBytes)) {
             throw RegionErrors.serverIsBusy();
         }
         try {
             threads.execute(() -> {
-                waiting.release(requestBytes);
+                budget.release(requestBytes);
                 read.run();
             });
-        } catch (RejectedExecutionException | OutOfMemoryError e) { // the latter: of threads
-            waiting.release(requestBytes);
+        } catch (RejectedExecutionException | OutOfMemoryError e) { // OOM: cannot create a thread
+            budget.release(requestBytes);
             throw RegionErrors.serverIsBusy();
         }
     }
 
     /**
-     * Counts a read that waits for something else than a thread, until it is {@link #release
+     * Reserves memory for a read that waits outside the queue, until it is {@link #release
      * released}.
      *
-     * @throws RegionException ServerIsBusy, if too much waits already
+     * @throws RegionException ServerIsBusy, if the memory budget is exhausted
      */
     public void reserve(int requestBytes) {
-        if (!waiting.tryReserve(requestBytes)) {
+        if (!budget.tryReserve(requestBytes)) {
             throw RegionErrors.serverIsBusy();
         }
     }
 
     public void release(int requestBytes) {
-        waiting.release(requestBytes);
+        budget.release(requestBytes);
     }
 
     public ReadLimits limits() {
@@ -82,14 +82,14 @@ public final class ReadPool implements AutoCloseable {
     }
 
     /**
-     * Takes no more and answers what was accepted, for so long at most: what has not begun by then
-     * is dropped, what has goes on.
+     * Rejects new reads and waits up to {@code timeout} for accepted ones. After the timeout,
+     * queued reads are dropped and running reads continue.
      */
-    public void drain(Duration limit) {
+    public void drain(Duration timeout) {
         threads.shutdown();
         try {
-            if (!threads.awaitTermination(limit.toNanos(), TimeUnit.NANOSECONDS)) {
-                log.warn("reads that have not begun {} after the stop began are dropped", limit);
+            if (!threads.awaitTermination(timeout.toNanos(), TimeUnit.NANOSECONDS)) {
+                log.warn("dropping reads that are still queued {} after shutdown began", timeout);
                 threads.getQueue().clear();
             }
         } catch (InterruptedException e) {
@@ -98,7 +98,7 @@ public final class ReadPool implements AutoCloseable {
         }
     }
 
-    /** Answers what was accepted, then stops; an interrupt does not cut that short. */
+    /** Waits uninterruptibly for accepted reads, and stops the threads. */
     @Override
     public void close() {
         threads.shutdown();

@@ -3,17 +3,14 @@ package io.flaredb.server.admission;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * The memory of requests that were accepted and wait, bounded, so that a slow disk or a slow
- * majority turns into {@code ServerIsBusy} and not into a full heap. Thread-safe.
+ * Bounds the memory of accepted requests, so that a slow disk or quorum causes {@code ServerIsBusy}
+ * instead of exhausting the heap. Thread-safe.
  */
 public final class RequestMemoryBudget {
-    /**
-     * What a request takes beside its bytes, roughly: the state of its call, the futures that lead
-     * to its answer, its place in the queues.
-     */
-    static final int REQUEST_BYTES = 2_048;
+    /** The approximate overhead of a request: its call state, futures and queue nodes. */
+    static final int REQUEST_OVERHEAD_BYTES = 2_048;
 
-    private final AtomicLong waitingBytes = new AtomicLong();
+    private final AtomicLong reservedBytes = new AtomicLong();
     private final long maxBytes;
     private volatile boolean closed;
 
@@ -21,31 +18,31 @@ public final class RequestMemoryBudget {
         this.maxBytes = maxBytes;
     }
 
-    /** Whether there is room for one more of so many bytes; if so it counts until it leaves. */
+    /** Reserves memory for a request. Returns false if the budget is exhausted or closed. */
     public boolean tryReserve(long requestBytes) {
-        long bytes = requestBytes + REQUEST_BYTES;
-        // Before looking whether it is closed: who closes does it the other way round.
-        long before = waitingBytes.getAndAdd(bytes);
-        // A single request larger than the bound still passes when nothing else waits.
+        long bytes = requestBytes + REQUEST_OVERHEAD_BYTES;
+        // Reserve before reading closed. Shutdown sets closed before it checks isEmpty().
+        long before = reservedBytes.getAndAdd(bytes);
+        // A request larger than the budget is admitted if it is the only one.
         boolean fits = before == 0 || before + bytes <= maxBytes;
         if (fits && !closed) {
             return true;
         }
-        waitingBytes.addAndGet(-bytes);
+        reservedBytes.addAndGet(-bytes);
         return false;
     }
 
     public void release(long requestBytes) {
-        waitingBytes.addAndGet(-requestBytes - REQUEST_BYTES);
+        reservedBytes.addAndGet(-requestBytes - REQUEST_OVERHEAD_BYTES);
     }
 
-    /** There is room for none any more, so that it becomes empty however many come. */
+    /** Rejects all further reservations, so that the budget drains under any load. */
     public void close() {
         closed = true;
     }
 
-    /** Whether nothing waits. */
+    /** Returns whether no memory is reserved. */
     public boolean isEmpty() {
-        return waitingBytes.get() == 0;
+        return reservedBytes.get() == 0;
     }
 }

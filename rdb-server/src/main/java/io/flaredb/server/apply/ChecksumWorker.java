@@ -14,27 +14,29 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
 /**
- * Computes checksums of a store's replicas, {@value #AT_ONCE} at a time: each reads all records of
- * a region in a thread of its own and keeps the past as of its moment. More are refused and not
- * queued, since the moment of one that waited would have passed. Nothing that is replicated depends
- * on what comes of one. Thread-safe.
+ * Computes replica checksums for consistency checks, at most {@value #MAX_CONCURRENT} at a time.
+ * Each computation scans a storage snapshot of the region on its own thread. Further checks are
+ * rejected instead of queued, because the snapshot must be taken at the check's log index.
+ * Replicated state never depends on a result. Thread-safe.
  */
 public final class ChecksumWorker implements AutoCloseable {
-    private static final int AT_ONCE = 2;
+    private static final int MAX_CONCURRENT = 2;
 
-    private final Computing computing;
+    private final ChecksumFunction function;
     private final Consumer<Throwable> onFatal;
-    private final Semaphore free = new Semaphore(AT_ONCE);
+    private final Semaphore permits = new Semaphore(MAX_CONCURRENT);
     private volatile boolean closed;
 
     /** See {@link io.flaredb.storage.engine.ReplicaStorage#checksum}. */
-    interface Computing {
-        CompletableFuture<RegionChecksum> digest(
+    interface ChecksumFunction {
+        CompletableFuture<RegionChecksum> compute(
                 RegionId region, KeyRange range, BooleanSupplier cancelled, Executor executor);
     }
 
     /**
-     * @param onFatal told of damaged records
+     * Creates a worker.
+     *
+     * @param onFatal called if a computation detects corruption
      */
     public ChecksumWorker(StorageEngine engine, Consumer<Throwable> onFatal) {
         this(
@@ -49,34 +51,38 @@ public final class ChecksumWorker implements AutoCloseable {
                 onFatal);
     }
 
-    ChecksumWorker(Computing computing, Consumer<Throwable> onFatal) {
-        this.computing = computing;
+    ChecksumWorker(ChecksumFunction function, Consumer<Throwable> onFatal) {
+        this.function = function;
         this.onFatal = onFatal;
     }
 
     /**
-     * Returns once the moment is fixed.
+     * Starts a computation, and returns as soon as its snapshot has been taken.
      *
-     * @return fails with a {@link ConsistencyCheckException}, or with what reading has met
+     * @return fails with a {@link ConsistencyCheckException} or with the read error
      */
     CompletableFuture<RegionChecksum> start(RegionId region, KeyRange range) {
         if (closed) {
-            return CompletableFuture.failedFuture(stopping());
+            return CompletableFuture.failedFuture(shutdownError());
         }
-        if (!free.tryAcquire()) {
+        if (!permits.tryAcquire()) {
             return CompletableFuture.failedFuture(
                     new ConsistencyCheckException(
-                            "the store looks at " + AT_ONCE + " replicas already: try again"));
+                            "the store is already running "
+                                    + MAX_CONCURRENT
+                                    + " consistency checks; retry later"));
         }
         CompletableFuture<RegionChecksum> result = new CompletableFuture<>();
-        computed(region, range)
-                .whenComplete((digest, failure) -> {
-                    free.release(); // before anybody hears of the result
+        tryCompute(region, range)
+                .whenComplete((checksum, failure) -> {
+                    permits.release(); // before the result becomes visible
                     if (failure == null) {
-                        result.complete(digest);
+                        result.complete(checksum);
                     } else {
                         result.completeExceptionally(
-                                failure instanceof CancellationException ? stopping() : failure);
+                                failure instanceof CancellationException
+                                        ? shutdownError()
+                                        : failure);
                     }
                     if (failure instanceof DataCorruptionException) {
                         onFatal.accept(failure);
@@ -85,23 +91,23 @@ public final class ChecksumWorker implements AutoCloseable {
         return result;
     }
 
-    private CompletableFuture<RegionChecksum> computed(RegionId region, KeyRange range) {
+    private CompletableFuture<RegionChecksum> tryCompute(RegionId region, KeyRange range) {
         try {
-            return computing.digest(
+            return function.compute(
                     region,
                     range,
                     () -> closed,
-                    task -> Thread.ofPlatform().daemon().name("region-check").start(task));
-        } catch (RuntimeException | Error e) { // no thread to be had: no reason to stop applying
+                    task -> Thread.ofPlatform().daemon().name("region-checksum").start(task));
+        } catch (RuntimeException | Error e) { // failing to start a thread must not stop apply
             return CompletableFuture.failedFuture(new ConsistencyCheckException(e.toString()));
         }
     }
 
-    private static ConsistencyCheckException stopping() {
+    private static ConsistencyCheckException shutdownError() {
         return new ConsistencyCheckException("the store is stopping");
     }
 
-    /** Cuts short what is being computed, without waiting for it; starts no more. */
+    /** Cancels running computations without waiting for them, and rejects new ones. */
     @Override
     public void close() {
         closed = true;

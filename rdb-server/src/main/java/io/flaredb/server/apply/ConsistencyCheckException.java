@@ -1,10 +1,13 @@
 package io.flaredb.server.apply;
 
-/** A replica was not looked at; the message is one line for a person and says why. */
+/**
+ * Indicates that a replica's checksum was not computed. The message is a one-line reason for the
+ * user.
+ */
 public final class ConsistencyCheckException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    public ConsistencyCheckException(String why) {
-        super(why, null, false, false);
+    public ConsistencyCheckException(String message) {
+        super(message, null, false, false);
     }
 }

@@ -23,7 +23,7 @@ import java.util.concurrent.CompletableFuture;
  */
 public final class RegionStateMachine implements StateMachine<ApplyResult> {
     private final KvStateMachine kv;
-    private final DescriptorHolder description;
+    private final DescriptorHolder descriptorHolder;
     private final ChecksumResults results;
     private final ChecksumWorker worker;
     private final long lastIndexAtStart;
@@ -41,7 +41,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
         void applyDescriptor(Region next);
 
         /** Adopts the metadata of an installed snapshot if it is newer than the current one. */
-        void installDescriptor(byte[] description);
+        void installDescriptor(byte[] descriptor);
     }
 
     /**
@@ -53,11 +53,11 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     public RegionStateMachine(
             StorageEngine engine,
             KvStateMachine kv,
-            DescriptorHolder description,
+            DescriptorHolder descriptorHolder,
             ChecksumResults results,
             ChecksumWorker worker) {
         this.kv = kv;
-        this.description = description;
+        this.descriptorHolder = descriptorHolder;
         this.results = results;
         this.worker = worker;
         this.lastIndexAtStart = engine.replicas().log(kv.region()).lastIndex();
@@ -84,24 +84,24 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
 
     @Override
     public byte[] snapshotMetadata() {
-        return description.current().toByteArray();
+        return descriptorHolder.current().toByteArray();
     }
 
     @Override
     public List<RaftPeer> lastKnownPeers() {
-        return description.peers();
+        return descriptorHolder.peers();
     }
 
     @Override
     public void onSnapshotInstalled(byte[] installed) {
-        description.installDescriptor(installed);
+        descriptorHolder.installDescriptor(installed);
     }
 
     private final class StoreAdminHandler implements KvStateMachine.AdminHandler {
         @Override
         public void updateRegion(Bytes descriptor) {
             try {
-                description.applyDescriptor(Region.parseFrom(descriptor.unsafeArray()));
+                descriptorHolder.applyDescriptor(Region.parseFrom(descriptor.unsafeArray()));
             } catch (InvalidProtocolBufferException e) {
                 throw new DataCorruptionException(
                         "the Raft log of region "

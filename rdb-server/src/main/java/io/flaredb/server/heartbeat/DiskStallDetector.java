@@ -12,76 +12,82 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Leaves regions to other stores while the disk of this one hangs. It would lead on: its signs of
- * life need no disk, and its followers are enough for a majority, until so much waits here that all
- * writes are refused.
+ * Transfers leadership to other stores while this store's disk is stalled. Otherwise the store
+ * would remain leader, because Raft heartbeats need no disk and the followers form a quorum, until
+ * its backlog made it reject all writes.
  *
- * <p>Only regions whose writes go on meanwhile, which shows that the others can do without this
- * disk; else nobody might lead. Heartbeat thread only.
+ * <p>A region is transferred only if it keeps applying entries during the stall. That proves that
+ * its other replicas form a quorum and can elect a leader. Heartbeat thread only.
  */
 final class DiskStallDetector {
     private static final Logger log = LoggerFactory.getLogger(DiskStallDetector.class);
 
-    /** A disk that is merely busy is done by then. */
-    private static final long HANGS_AFTER_NANOS = TimeUnit.SECONDS.toNanos(3);
+    /** Long enough that a disk under heavy load is not considered stalled. */
+    private static final long STALL_THRESHOLD_NANOS = TimeUnit.SECONDS.toNanos(3);
 
     private final StorageEngine engine;
     private final PeerRegistry regions;
-    private final ConfChangeCoordinator changes;
+    private final ConfChangeCoordinator confChanges;
 
-    /** Nobody took over: while they are asked, writes are refused. */
-    private static final long ASK_AGAIN_NANOS = TimeUnit.SECONDS.toNanos(30);
+    /** The delay after a failed transfer. Writes are rejected during each attempt. */
+    private static final long RETRY_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(30);
 
-    private long lookedNanos = System.nanoTime();
+    private long lastCheckNanos = System.nanoTime();
 
-    // Since it hangs.
-    private final Map<RegionId, Long> applied = new HashMap<>(); // when it was first seen
-    private final Map<RegionId, Long> askedNanos = new HashMap<>(); // of System.nanoTime
+    // State of the current stall, by region.
+    private final Map<RegionId, Long> appliedIndexes = new HashMap<>(); // index at first detection
+    private final Map<RegionId, Long> lastAttemptNanos = new HashMap<>(); // monotonic time
 
-    DiskStallDetector(StorageEngine engine, PeerRegistry regions, ConfChangeCoordinator changes) {
+    DiskStallDetector(
+            StorageEngine engine, PeerRegistry regions, ConfChangeCoordinator confChanges) {
         this.engine = engine;
         this.regions = regions;
-        this.changes = changes;
+        this.confChanges = confChanges;
     }
 
-    /** Never blocks. */
+    /** Checks for a stall and starts any transfers. Never blocks. */
     void check() {
         long busyNanos = engine.replicas().busyWithLogsNanos();
         long now = System.nanoTime();
-        if (busyNanos < HANGS_AFTER_NANOS || busyNanos < now - lookedNanos) { // it has worked since
-            applied.clear();
-            askedNanos.clear();
+        // the disk has made progress since the last check
+        if (busyNanos < STALL_THRESHOLD_NANOS || busyNanos < now - lastCheckNanos) {
+            appliedIndexes.clear();
+            lastAttemptNanos.clear();
         }
-        lookedNanos = now;
-        if (busyNanos < HANGS_AFTER_NANOS) {
+        lastCheckNanos = now;
+        if (busyNanos < STALL_THRESHOLD_NANOS) {
             return;
         }
         for (RegionPeer region : regions.all()) {
             long index = engine.appliedIndex(region.id());
-            Long before = applied.putIfAbsent(region.id(), index);
-            if (region.isLeader() && before != null && before != index && mayAsk(region.id())) {
-                log.warn("the disk hangs: region {} is left to another store", region.id());
-                Thread.ofVirtual().name("hand-over").start(() -> leave(region));
+            Long before = appliedIndexes.putIfAbsent(region.id(), index);
+            if (region.isLeader()
+                    && before != null
+                    && before != index
+                    && tryBeginAttempt(region.id())) {
+                log.warn("disk is stalled; transferring leadership of region {}", region.id());
+                Thread.ofVirtual().name("leader-transfer").start(() -> transferLeadership(region));
             }
         }
     }
 
-    private boolean mayAsk(RegionId region) {
+    private boolean tryBeginAttempt(RegionId region) {
         long now = System.nanoTime();
-        Long last = askedNanos.get(region);
-        if (last != null && now - last < ASK_AGAIN_NANOS) {
+        Long last = lastAttemptNanos.get(region);
+        if (last != null && now - last < RETRY_INTERVAL_NANOS) {
             return false;
         }
-        askedNanos.put(region, now);
+        lastAttemptNanos.put(region, now);
         return true;
     }
 
-    private void leave(RegionPeer region) {
+    private void transferLeadership(RegionPeer region) {
         try {
-            changes.transferLeaderToAnyPeer(region);
+            confChanges.transferLeaderToAnyPeer(region);
         } catch (RuntimeException e) {
-            if (region.isLeader()) { // else it is only told late, since that waits for the disk
-                log.info("region {} stays: {}", region.id(), e.getMessage());
+            if (region.isLeader()) { // otherwise it succeeded, and the stall delayed the result
+                log.info(
+                        "leadership transfer of region {} failed: {}", region.id(), e.getMessage());
             }
         }
     }

@@ -12,76 +12,75 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tells the placement driver again and again how the store is. A placement driver that is away is
- * logged once, and once more when it is back: the store serves on meanwhile.
+ * Runs the store's periodic heartbeat to the placement driver. It logs once when heartbeats start
+ * failing and once when they recover. The store keeps serving in the meantime.
  */
 public final class HeartbeatScheduler implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(HeartbeatScheduler.class);
 
     private final Duration interval;
-    private final ScheduledExecutorService thread =
+    private final ScheduledExecutorService executor =
             Executors.newSingleThreadScheduledExecutor(
                     Thread.ofPlatform().name("heartbeats").daemon().factory());
-    private final AtomicBoolean asked = new AtomicBoolean();
+    private final AtomicBoolean triggered = new AtomicBoolean();
     private boolean failing; // heartbeat thread only
 
-    private volatile @Nullable Runnable beat; // null: not started
+    private volatile @Nullable Runnable task; // null until started
 
     public HeartbeatScheduler(Duration interval) {
         this.interval = interval;
     }
 
     /**
-     * The first heartbeat goes out at once.
+     * Starts the schedule, and sends the first heartbeat immediately.
      *
-     * @param sending sends the heartbeats; may block, throws {@link PdException} where the
-     *     placement driver does not take them
+     * @param heartbeat sends one heartbeat. It may block, and throws {@link PdException} on
+     *     failure.
      */
-    public void start(Runnable sending) {
-        beat = sending;
-        thread.scheduleWithFixedDelay(this::tryBeat, 0, interval.toMillis(), TimeUnit.MILLISECONDS);
+    public void start(Runnable heartbeat) {
+        task = heartbeat;
+        executor.scheduleWithFixedDelay(
+                this::runHeartbeat, 0, interval.toMillis(), TimeUnit.MILLISECONDS);
     }
 
-    /**
-     * One more as soon as possible, besides those at intervals; many that come together are one.
-     */
+    /** Schedules an extra heartbeat as soon as possible. Concurrent triggers are coalesced. */
     public void trigger() {
-        if (asked.compareAndSet(false, true)) {
+        if (triggered.compareAndSet(false, true)) {
             try {
-                thread.execute(() -> {
-                    asked.set(false);
-                    tryBeat();
+                executor.execute(() -> {
+                    triggered.set(false);
+                    runHeartbeat();
                 });
             } catch (RejectedExecutionException e) {
-                log.debug("closed: no more heartbeats", e);
+                log.debug("heartbeat skipped because the scheduler is closed", e);
             }
         }
     }
 
-    private void tryBeat() {
-        Runnable sending = beat;
-        if (sending == null) {
+    private void runHeartbeat() {
+        Runnable heartbeat = task;
+        if (heartbeat == null) {
             return;
         }
         try {
-            sending.run();
+            heartbeat.run();
             if (failing) {
-                log.info("heartbeats are taken again");
+                log.info("heartbeats to the placement driver have recovered");
                 failing = false;
             }
         } catch (RuntimeException | Error e) {
-            // Nothing may escape: it would silently end the schedule.
-            if (!failing && !thread.isShutdown()) { // close() interrupts one under way
-                log.warn("heartbeats fail, the store serves on: {}", e.getMessage());
+            // An uncaught exception would silently cancel the schedule.
+            if (!failing && !executor.isShutdown()) { // close() interrupts a running heartbeat
+                log.warn("heartbeat failed; the store keeps serving: {}", e.getMessage());
                 failing = true;
             }
         }
     }
 
-    /** Stops, and waits for a heartbeat under way. */
+    /** Stops the schedule and waits for a running heartbeat. */
     @Override
     public void close() {
-        thread.shutdownNow();
-        thread.close();
+        executor.shutdownNow();
+        executor.close();
     }
 }

@@ -36,71 +36,74 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One heartbeat: tells the placement driver how the store and the regions it leads are, takes in
- * what has changed elsewhere, and carries out what the placement driver asks for. Heartbeat thread
- * only.
+ * Reports the store and the regions that it leads to the placement driver (PD). It also refreshes
+ * store addresses and region metadata, and starts the peer replacements that PD requests. Heartbeat
+ * thread only.
  */
 public final class HeartbeatTask implements Runnable {
     private static final Logger log = LoggerFactory.getLogger(HeartbeatTask.class);
 
-    /** Heartbeats without a leader after which a replica asks whether it is still a member. */
-    private static final int LONELY_BEATS = 5;
+    /** The number of heartbeats after which a leaderless replica checks its membership with PD. */
+    private static final int MAX_LEADERLESS_HEARTBEATS = 5;
 
-    /** Of a store that is silent for 10 s others may take the place. */
-    private static final long SILENT_NANOS = TimeUnit.SECONDS.toNanos(2);
+    /** Well below the 10 s without a heartbeat after which a store may be replaced. */
+    private static final long MAX_HEARTBEAT_GAP_NANOS = TimeUnit.SECONDS.toNanos(2);
 
-    /** Not with each heartbeat: what was written is taken to RocksDB first. */
-    private static final long LOOKING_AFTER_NANOS = TimeUnit.SECONDS.toNanos(10);
+    /** Longer than the heartbeat interval because size estimation drains the apply write buffer. */
+    private static final long MAINTENANCE_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);
 
     private final TimeSource clock;
     private final StoreIdentity self;
     private final String address;
     private final StorageEngine engine;
-    private final PdClient placement;
-    private final StoreAddressCache directory;
+    private final PdClient pd;
+    private final StoreAddressCache addresses;
     private final PeerRegistry regions;
-    private final ConfChangeCoordinator changes;
-    private final DiskStallDetector disk;
-    private final Duration rememberFor;
+    private final ConfChangeCoordinator confChanges;
+    private final DiskStallDetector stallDetector;
+    private final Duration sessionTtl;
     private final Consumer<Throwable> onFatal;
-    private final Map<RegionId, Integer> lonely = new HashMap<>();
-    private final Map<RegionId, Lead> leads = new HashMap<>(); // of who looks after the records
-    private final Set<RegionId> refused = new HashSet<>();
-    private final AtomicBoolean lookingAfter = new AtomicBoolean();
-    private long toldNanos; // when the placement driver last heard of the store
-    private long lookedAfterNanos;
-    private volatile Map<RegionId, Long> sizes = Map.of(); // in bytes, as they were last
+    private final Map<RegionId, Integer> leaderlessHeartbeats = new HashMap<>();
+    private final Map<RegionId, Leadership> leaderships =
+            new HashMap<>(); // maintenance thread only
+    private final Set<RegionId> rejectedRegions = new HashSet<>();
+    private final AtomicBoolean maintenanceRunning = new AtomicBoolean();
+    private long lastHeartbeatNanos; // last successful store heartbeat
+    private long lastMaintenanceNanos;
+    private volatile Map<RegionId, Long> sizes = Map.of(); // latest estimates, in bytes
 
-    /** The last term in which this store was seen to lead a region, and since when. */
-    private record Lead(long term, long nanos) {}
+    /** The latest term in which this store led a region, and when that term was first observed. */
+    private record Leadership(long term, long nanos) {}
 
     /**
-     * @param address as registered
-     * @param onFatal told when another store has taken the place of this one, or another folder
-     *     that of its data
+     * Creates the task.
+     *
+     * @param address the store's advertised address
+     * @param onFatal called if another store has taken this store's address, or if the data
+     *     directory has been replaced or rolled back
      */
     public HeartbeatTask(
             StoreIdentity self,
             String address,
             StorageEngine engine,
-            PdClient placement,
-            StoreAddressCache directory,
+            PdClient pd,
+            StoreAddressCache addresses,
             PeerRegistry regions,
-            ConfChangeCoordinator changes,
-            Duration rememberFor,
+            ConfChangeCoordinator confChanges,
+            Duration sessionTtl,
             TimeSource clock,
             Consumer<Throwable> onFatal) {
         this.clock = clock;
-        this.lookedAfterNanos = clock.nanoTime() - LOOKING_AFTER_NANOS;
+        this.lastMaintenanceNanos = clock.nanoTime() - MAINTENANCE_INTERVAL_NANOS;
         this.self = self;
         this.address = address;
         this.engine = engine;
-        this.placement = placement;
-        this.directory = directory;
+        this.pd = pd;
+        this.addresses = addresses;
         this.regions = regions;
-        this.changes = changes;
-        this.disk = new DiskStallDetector(engine, regions, changes);
-        this.rememberFor = rememberFor;
+        this.confChanges = confChanges;
+        this.stallDetector = new DiskStallDetector(engine, regions, confChanges);
+        this.sessionTtl = sessionTtl;
         this.onFatal = onFatal;
     }
 
@@ -112,53 +115,57 @@ public final class HeartbeatTask implements Runnable {
             onFatal.accept(e);
             throw e;
         }
-        disk.check();
-        lookAfterRecords();
-        // Not for a file or two: who has missed what they hold would need a copy of the region.
+        stallDetector.check();
+        startMaintenanceIfDue();
+        // Compact only if that frees enough space, because lagging followers would then need a
+        // snapshot.
         if (engine.replicas().isOnReserve() && engine.replicas().hasLogsToCut()) {
             regions.compactLogs();
         }
-        tellOfStore();
-        directory.update(placement.stores(self.clusterId()));
+        reportStore();
+        addresses.update(pd.stores(self.clusterId()));
         for (RegionPeer region : regions.all()) {
-            if (clock.nanoTime() - toldNanos >= SILENT_NANOS) {
-                tellOfStore(); // who leads thousands of new regions needs a while for them
+            if (clock.nanoTime() - lastHeartbeatNanos >= MAX_HEARTBEAT_GAP_NANOS) {
+                reportStore(); // reporting thousands of new regions takes a while
             }
             GroupState state = region.state();
             if (state.role() == GroupState.Role.LEADER) {
-                report(region, state.term());
+                reportRegion(region, state.term());
             }
             if (state.leader() != null) {
-                lonely.remove(region.id());
-            } else if (lonely.merge(region.id(), 1, Integer::sum) >= LONELY_BEATS) {
-                lonely.remove(region.id());
-                learnMembers(region);
+                leaderlessHeartbeats.remove(region.id());
+            } else if (leaderlessHeartbeats.merge(region.id(), 1, Integer::sum)
+                    >= MAX_LEADERLESS_HEARTBEATS) {
+                leaderlessHeartbeats.remove(region.id());
+                refreshMembership(region);
             }
         }
     }
 
-    /** On a thread of its own: it has to wait where RocksDB does not keep up with writes. */
-    private void lookAfterRecords() {
+    /**
+     * Expires sessions and estimates sizes on a separate thread, because a write stall blocks it.
+     */
+    private void startMaintenanceIfDue() {
         boolean isDue =
-                clock.nanoTime() - lookedAfterNanos
-                                >= Math.min(LOOKING_AFTER_NANOS, rememberFor.toNanos())
+                clock.nanoTime() - lastMaintenanceNanos
+                                >= Math.min(MAINTENANCE_INTERVAL_NANOS, sessionTtl.toNanos())
                         || regions.all().stream()
                                 .anyMatch(region ->
                                         region.isLeader() && !sizes.containsKey(region.id()));
-        if (!isDue || !lookingAfter.compareAndSet(false, true)) {
+        if (!isDue || !maintenanceRunning.compareAndSet(false, true)) {
             return;
         }
-        lookedAfterNanos = clock.nanoTime();
+        lastMaintenanceNanos = clock.nanoTime();
         try {
-            Thread.ofPlatform().daemon().name("region-records").start(this::lookAfterThemNow);
-        } catch (OutOfMemoryError e) { // no thread: the next heartbeat tries again
-            lookingAfter.set(false);
+            Thread.ofPlatform().daemon().name("region-maintenance").start(this::runMaintenance);
+        } catch (OutOfMemoryError e) { // cannot create a thread; the next heartbeat retries
+            maintenanceRunning.set(false);
         }
     }
 
-    private void lookAfterThemNow() {
+    private void runMaintenance() {
         try {
-            forgetIdleWrites();
+            expireIdleSessions();
             List<RegionPeer> led = regions.all().stream().filter(RegionPeer::isLeader).toList();
             Map<RegionId, Long> now = new HashMap<>();
             if (!led.isEmpty()) {
@@ -169,16 +176,16 @@ public final class HeartbeatTask implements Runnable {
                 }
             }
             sizes = now;
-        } catch (RuntimeException e) { // it is being closed, or has failed: others tell of that
-            log.debug("records of regions are not looked after", e);
+        } catch (RuntimeException e) { // the store is closing, or its failure is reported elsewhere
+            log.debug("region maintenance failed", e);
         } finally {
-            lookingAfter.set(false);
+            maintenanceRunning.set(false);
         }
     }
 
-    private void tellOfStore() {
+    private void reportStore() {
         StorageStats stats = engine.stats();
-        tellOf(
+        sendStoreHeartbeat(
                 StoreHeartbeatRequest.newBuilder()
                         .setClusterId(self.clusterId())
                         .setStoreId(self.storeId())
@@ -192,13 +199,16 @@ public final class HeartbeatTask implements Runnable {
                                         .setLogPosition(engine.replicas().durableLogPosition())
                                         .setWritable(engine.replicas().notWritableReason() == null))
                         .build());
-        toldNanos = clock.nanoTime();
+        lastHeartbeatNanos = clock.nanoTime();
     }
 
-    /** A store that nobody can reach any more must not seem to serve. */
-    private void tellOf(StoreHeartbeatRequest heartbeat) {
+    /**
+     * A store that has lost its address is unreachable, so it must stop instead of appearing
+     * healthy.
+     */
+    private void sendStoreHeartbeat(StoreHeartbeatRequest heartbeat) {
         try {
-            checkIsWhole(placement.storeHeartbeat(heartbeat).getLogPosition());
+            checkNotRolledBack(pd.storeHeartbeat(heartbeat).getLogPosition());
         } catch (PdException e) {
             if (e.isAddressTaken()) {
                 onFatal.accept(e);
@@ -208,34 +218,38 @@ public final class HeartbeatTask implements Runnable {
     }
 
     /**
-     * A machine that is put back to a moment ago, its memory too, runs on as if nothing had
-     * happened.
+     * Detects that the machine was restored from a VM snapshot. The restored process would
+     * otherwise keep running without the writes that it has acknowledged since.
      *
-     * @param told how far this process has said that its log is durable
+     * @param reportedPosition the highest durable log position that PD has received from this
+     *     process
      */
-    private void checkIsWhole(long told) {
-        if (Long.compareUnsigned(engine.replicas().durableLogPosition(), told) < 0) {
+    private void checkNotRolledBack(long reportedPosition) {
+        if (Long.compareUnsigned(engine.replicas().durableLogPosition(), reportedPosition) < 0) {
             onFatal.accept(
                     PdException.rejected(
-                            "store %s lacks what it has confirmed since it was started: the machine"
+                            "store %s has lost writes that it acknowledged since it started: the machine"
                                             .formatted(Long.toUnsignedString(self.storeId()))
-                                    + " was put back to an earlier moment"));
+                                    + " was restored from an earlier snapshot"));
         }
     }
 
     /**
-     * What is remembered for repeats of writes must not grow for ever. Not before this store has
-     * led a region for as long: its clock may be ahead of that of the leader before.
+     * Expires idle sessions to bound the deduplication records. A leader first waits for one
+     * session TTL, because its clock may be ahead of the previous leader's.
      */
-    private void forgetIdleWrites() {
-        long beforeMillis = clock.currentTimeMillis() - rememberFor.toMillis();
+    private void expireIdleSessions() {
+        long cutoffMillis = clock.currentTimeMillis() - sessionTtl.toMillis();
         for (RegionPeer region : regions.all()) {
             if (region.isLeader()
-                    && hasLedFor(rememberFor, region)
-                    && region.stateMachine().sessions().idleSinceMillis() < beforeMillis) {
-                region.propose(new RaftCommand.ExpireSessions(beforeMillis))
+                    && hasLedFor(sessionTtl, region)
+                    && region.stateMachine().sessions().idleSinceMillis() < cutoffMillis) {
+                region.propose(new RaftCommand.ExpireSessions(cutoffMillis))
                         .exceptionally(failure -> {
-                            log.debug("region {} forgets later: {}", region.id(), failure);
+                            log.debug(
+                                    "session expiry in region {} failed and will be retried: {}",
+                                    region.id(),
+                                    failure);
                             return new ApplyResult.Done();
                         });
             }
@@ -244,13 +258,14 @@ public final class HeartbeatTask implements Runnable {
 
     private boolean hasLedFor(Duration time, RegionPeer region) {
         long term = region.state().term();
-        Lead now = new Lead(term, clock.nanoTime());
-        Lead since =
-                leads.merge(region.id(), now, (known, next) -> known.term == term ? known : next);
+        Leadership now = new Leadership(term, clock.nanoTime());
+        Leadership since =
+                leaderships.merge(
+                        region.id(), now, (last, next) -> last.term == term ? last : next);
         return now.nanos - since.nanos >= time.toNanos();
     }
 
-    private void report(RegionPeer region, long term) {
+    private void reportRegion(RegionPeer region, long term) {
         ConfChangeCoordinator.syncDescriptor(region);
         RegionHeartbeatRequest request =
                 RegionHeartbeatRequest.newBuilder()
@@ -261,44 +276,47 @@ public final class HeartbeatTask implements Runnable {
                         .setAppliedIndex(engine.appliedIndex(region.id()))
                         .setApproximateSizeBytes(sizes.getOrDefault(region.id(), 0L))
                         .build();
-        RegionHeartbeatResponse answer;
+        RegionHeartbeatResponse response;
         try {
-            answer = placement.regionHeartbeat(request);
+            response = pd.regionHeartbeat(request);
         } catch (PdException e) {
             if (!e.isRejection()) {
                 throw e;
             }
-            refused(region, request.getRegion(), e);
+            onRejected(region, request.getRegion(), e);
             return;
         }
-        refused.remove(region.id());
-        if (answer.hasReplace()) {
-            replace(region, answer.getReplace());
+        rejectedRegions.remove(region.id());
+        if (response.hasReplace()) {
+            replace(region, response.getReplace());
         }
     }
 
     /**
-     * The other regions are reported all the same. A peer that leads before anybody has described
-     * it as a member says so under the epoch from before; that this is so it has forgotten if it
-     * was started anew since.
+     * Handles a rejected region heartbeat without affecting other regions. A new peer can become
+     * leader before the descriptor that adds it is committed, and then reports itself as a member
+     * under the old epoch. After a restart, it no longer knows that its membership was only
+     * assumed.
      */
-    private void refused(RegionPeer region, Region reported, PdException why) {
-        if (refused.add(region.id())) {
-            log.warn("region {} cannot be reported: {}", region.id(), why.getMessage());
+    private void onRejected(RegionPeer region, Region reported, PdException rejection) {
+        if (rejectedRegions.add(region.id())) {
+            log.warn(
+                    "the placement driver rejected the heartbeat of region {}: {}",
+                    region.id(),
+                    rejection.getMessage());
         }
-        Region known = known(region);
-        if (known != null
-                && known.getEpoch().equals(reported.getEpoch())
-                && !known.equals(reported)) {
-            region.assumeMembership(); // to be described under the next epoch
+        Region fromPd = fetchPdDescriptor(region);
+        if (fromPd != null
+                && fromPd.getEpoch().equals(reported.getEpoch())
+                && !fromPd.equals(reported)) {
+            region.assumeMembership(); // forces a descriptor update with the next epoch
         }
     }
 
-    /** The region as the placement driver knows it; null: it knows another one there, or none. */
-    private @Nullable Region known(RegionPeer region) {
-        return placement
-                .region(self.clusterId(), region.range().startInclusive())
-                .filter(known -> known.getId() == region.id().value())
+    /** Returns PD's descriptor of a region, or null if PD has no such region at its start key. */
+    private @Nullable Region fetchPdDescriptor(RegionPeer region) {
+        return pd.region(self.clusterId(), region.range().startInclusive())
+                .filter(fromPd -> fromPd.getId() == region.id().value())
                 .orElse(null);
     }
 
@@ -307,29 +325,34 @@ public final class HeartbeatTask implements Runnable {
                 .name("replace-peer")
                 .start(() -> {
                     try {
-                        changes.replace(region, replace);
+                        confChanges.replace(region, replace);
                     } catch (RegionException e) {
-                        log.debug("region {}: a change is under way", region.id(), e);
+                        log.debug(
+                                "region {}: peer replacement skipped because the leader is busy or has changed",
+                                region.id(),
+                                e);
                     } catch (RuntimeException e) {
-                        log.info("the placement driver will ask again: {}", e.getMessage());
+                        log.info(
+                                "peer replacement failed; the placement driver will retry: {}",
+                                e.getMessage());
                     }
                 });
     }
 
-    /** Catches up on changes of members that this store did not hear of, being down. */
-    private void learnMembers(RegionPeer peer) {
-        Region known = known(peer);
-        if (known == null
+    /** Learns from PD about configuration changes that this store missed while it was down. */
+    private void refreshMembership(RegionPeer peer) {
+        Region fromPd = fetchPdDescriptor(peer);
+        if (fromPd == null
                 || Long.compareUnsigned(
-                                known.getEpoch().getConfVersion(),
+                                fromPd.getEpoch().getConfVersion(),
                                 peer.descriptor().getEpoch().getConfVersion())
                         <= 0) {
             return;
         }
-        if (known.getPeersList().contains(peer.self())) {
-            peer.setPdDescriptor(known);
+        if (fromPd.getPeersList().contains(peer.self())) {
+            peer.setPdDescriptor(fromPd);
         } else {
-            regions.remove(known, peer.self());
+            regions.remove(fromPd, peer.self());
         }
     }
 }

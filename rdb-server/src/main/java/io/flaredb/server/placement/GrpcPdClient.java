@@ -34,8 +34,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
 /**
- * The placement driver over gRPC, as one store's process sees it: what that tells of itself bears a
- * number that no other process has, so that two with copies of one data folder are told apart.
+ * The gRPC client for the placement driver. Registrations and store heartbeats carry a random
+ * incarnation ID, so that PD can distinguish two processes that use copies of one data directory.
  * Thread-safe.
  */
 public final class GrpcPdClient implements PdClient, AutoCloseable {
@@ -43,7 +43,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
 
     private final ChannelCredentials credentials;
     private final HostAndPort address;
-    private final long run = new SecureRandom().nextLong(1, Long.MAX_VALUE);
+    private final long incarnation = new SecureRandom().nextLong(1, Long.MAX_VALUE);
     private volatile ManagedChannel channel;
 
     public GrpcPdClient(HostAndPort address, ChannelCredentials credentials) {
@@ -52,7 +52,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
         this.channel = RpcChannel.to(address, credentials).build();
     }
 
-    /** It may have ended for good (grpc/grpc-java issue 6421): the next call has another. */
+    /** Replaces a channel that may have failed permanently (grpc/grpc-java issue 6421). */
     private synchronized void replace(ManagedChannel broken) {
         if (channel == broken && !broken.isShutdown()) {
             channel = RpcChannel.to(address, credentials).build();
@@ -62,8 +62,9 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
 
     @Override
     public RegisterStoreResponse register(RegisterStoreRequest request) {
-        RegisterStoreRequest ours = request.toBuilder().setIncarnation(run).build();
-        return call(stub -> stub.registerStore(ours));
+        RegisterStoreRequest withIncarnation =
+                request.toBuilder().setIncarnation(incarnation).build();
+        return call(stub -> stub.registerStore(withIncarnation));
     }
 
     @Override
@@ -73,8 +74,9 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
 
     @Override
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
-        StoreHeartbeatRequest ours = request.toBuilder().setIncarnation(run).build();
-        return call(stub -> stub.storeHeartbeat(ours));
+        StoreHeartbeatRequest withIncarnation =
+                request.toBuilder().setIncarnation(incarnation).build();
+        return call(stub -> stub.storeHeartbeat(withIncarnation));
     }
 
     @Override
@@ -116,8 +118,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     private <T> T call(Function<PlacementDriverBlockingStub, T> rpc) {
         ManagedChannel used = channel;
         try {
-            // gRPC waits longer after each failed attempt to connect; a placement driver that is
-            // back is to be found at the next call.
+            // Skip gRPC's reconnect backoff, so that the next call reaches a restarted PD.
             used.resetConnectBackoff();
             return rpc.apply(
                     PlacementDriverGrpc.newBlockingStub(used)
@@ -126,7 +127,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
             if (e.getStatus().getCode() == Status.Code.INTERNAL) {
                 replace(used);
             } else if (e.getStatus().getCode() == Status.Code.DEADLINE_EXCEEDED) {
-                used.enterIdle(); // the connection may be dead without knowing: not that one again
+                used.enterIdle(); // the connection may be half-open, so force a new one
             }
             throw translate(e);
         }
@@ -134,15 +135,17 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
 
     private PdException translate(StatusRuntimeException e) {
         Status status = e.getStatus();
-        String driver = "the placement driver at " + address;
+        String subject = "the placement driver at " + address;
         return switch (status.getCode()) {
             case ALREADY_EXISTS ->
-                    PdException.addressTaken(driver + " refuses: " + status.getDescription(), e);
+                    PdException.addressTaken(
+                            subject + " rejected the request: " + status.getDescription(), e);
             case FAILED_PRECONDITION, INVALID_ARGUMENT, NOT_FOUND ->
-                    PdException.rejected(driver + " refuses: " + status.getDescription(), e);
+                    PdException.rejected(
+                            subject + " rejected the request: " + status.getDescription(), e);
             case UNIMPLEMENTED ->
                     PdException.unsupported(
-                            driver
+                            subject
                                     + " does not know this operation: is it another kind of server,"
                                     + " or an older one?",
                             e);
@@ -158,21 +161,21 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
                     UNAVAILABLE,
                     DATA_LOSS,
                     UNAUTHENTICATED ->
-                    PdException.unreachable(driver + " " + describeFailure(status), e);
+                    PdException.unreachable(subject + " " + describeFailure(status), e);
         };
     }
 
-    /** In the words that clients have for it. */
+    /** Describes a failed call in the same words as the Java client. */
     static String describeFailure(Status status) {
         for (Throwable t = status.getCause(); t != null; t = t.getCause()) {
             if (t instanceof UnknownHostException) {
                 return "cannot be reached: unknown host";
             }
-            // The JDK's word for it: mostly a refused connection, else the message says more.
+            // A nested JDK ConnectException usually means that the connection was refused.
             if (t instanceof ConnectException && t.getCause() instanceof ConnectException) {
                 return "cannot be reached: connection refused";
             }
         }
-        return "does not answer: " + status.getCode() + " " + status.getDescription();
+        return "did not respond: " + status.getCode() + " " + status.getDescription();
     }
 }

@@ -19,11 +19,12 @@ import java.util.function.Consumer;
 import java.util.function.ToLongFunction;
 
 /**
- * Asks other stores to make and remove replicas: seldom enough for a connection each time.
+ * Calls other stores to create and destroy replicas. Calls are rare, so each opens its own
+ * connection.
  *
- * @param refresh brings the directory up to date, for a store that has just come
- * @param clusterId both must belong to
- * @param sizeBytes of a region's records, about
+ * @param refresh updates the address cache, which may not contain a new store yet
+ * @param clusterId the cluster that both stores must belong to
+ * @param sizeBytes estimates the size of a region
  */
 public record GrpcStoreAdminClient(
         StoreAddressCache stores,
@@ -32,7 +33,7 @@ public record GrpcStoreAdminClient(
         long clusterId,
         ToLongFunction<Region> sizeBytes)
         implements StoreAdminClient {
-    private static final long CALL_SECONDS = 30;
+    private static final long CALL_TIMEOUT_SECONDS = 30;
 
     @Override
     public void createReplica(Region region, Peer peer) {
@@ -65,22 +66,23 @@ public record GrpcStoreAdminClient(
         }
         if (address == null) {
             throw new IllegalArgumentException(
-                    "no store %s serves anywhere: see the list of stores"
+                    "store %s does not exist or has no address; check the list of stores"
                             .formatted(Long.toUnsignedString(storeId)));
         }
         ManagedChannel channel = RpcChannel.to(address, credentials).build();
         try {
             rpc.accept(
                     FlareRegionGrpc.newBlockingStub(channel)
-                            .withDeadlineAfter(CALL_SECONDS, TimeUnit.SECONDS));
+                            .withDeadlineAfter(CALL_TIMEOUT_SECONDS, TimeUnit.SECONDS));
         } catch (StatusRuntimeException e) {
             throw new ChangeRejectedException(
                     "store %s at %s %s"
                             .formatted(
                                     Long.toUnsignedString(storeId),
                                     address,
-                                    isAnswer(e.getStatus())
-                                            ? "refuses: " + e.getStatus().getDescription()
+                                    isRejection(e.getStatus())
+                                            ? "rejected the request: "
+                                                    + e.getStatus().getDescription()
                                             : GrpcPdClient.describeFailure(e.getStatus())),
                     e);
         } finally {
@@ -88,7 +90,7 @@ public record GrpcStoreAdminClient(
         }
     }
 
-    private static boolean isAnswer(Status status) {
+    private static boolean isRejection(Status status) {
         return status.getCode() == Status.Code.INVALID_ARGUMENT
                 || status.getCode() == Status.Code.FAILED_PRECONDITION;
     }

@@ -15,8 +15,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The placement driver as a store sees it. Methods block until they are answered, are safe from any
- * thread, and throw {@link PdException} when refused or unreachable.
+ * A store's client for the placement driver (PD). Methods block, are thread-safe, and throw {@link
+ * PdException} if PD rejects the request or is unreachable.
  */
 public interface PdClient {
     RegisterStoreResponse register(RegisterStoreRequest request);
@@ -27,12 +27,12 @@ public interface PdClient {
 
     RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request);
 
-    /** An id that no peer ever had. */
+    /** Allocates a peer ID that has never been used. */
     long allocatePeerId(long clusterId);
 
-    /** All stores. */
+    /** Returns all stores of the cluster. */
     List<StoreStatus> stores(long clusterId);
 
-    /** The region that holds a key, as the placement driver knows it. */
+    /** Returns PD's descriptor of the region that contains a key. */
     Optional<Region> region(long clusterId, Bytes key);
 }

@@ -2,7 +2,10 @@ package io.flaredb.server.placement;
 
 import org.jspecify.annotations.Nullable;
 
-/** The placement driver refused, or cannot be reached. The message is one line for a person. */
+/**
+ * Indicates that the placement driver (PD) rejected a request or is unreachable. The message is one
+ * line for the user.
+ */
 public final class PdException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
@@ -11,8 +14,8 @@ public final class PdException extends RuntimeException {
     private enum Kind {
         UNREACHABLE,
         ADDRESS_TAKEN,
-        REFUSED,
-        NOT_UNDERSTOOD
+        REJECTED,
+        UNSUPPORTED
     }
 
     private PdException(String message, Kind kind, @Nullable Throwable cause) {
@@ -20,54 +23,54 @@ public final class PdException extends RuntimeException {
         this.kind = kind;
     }
 
-    /** It did not answer: trying again may help. */
+    /** PD did not respond. Retryable. */
     public static PdException unreachable(String message, Throwable cause) {
         return new PdException(message, Kind.UNREACHABLE, cause);
     }
 
     /**
-     * Another store is registered under this one's address. One that joins may try again, as the
-     * other may be gone soon; one that serves has lost its place.
+     * Another store is registered at this store's address. A joining store may retry, because the
+     * other registration may expire. A running store has been replaced.
      */
     public static PdException addressTaken(String message, Throwable cause) {
         return new PdException(message, Kind.ADDRESS_TAKEN, cause);
     }
 
-    /** It answered no: trying again does not help. */
+    /** PD rejected the request. Not retryable. */
     public static PdException rejected(String message, Throwable cause) {
-        return new PdException(message, Kind.REFUSED, cause);
+        return new PdException(message, Kind.REJECTED, cause);
     }
 
-    /** The same, concluded from an answer. */
+    /** A rejection that the store inferred from a response. Not retryable. */
     public static PdException rejected(String message) {
-        return new PdException(message, Kind.REFUSED, null);
+        return new PdException(message, Kind.REJECTED, null);
     }
 
-    /** It is no placement driver, or one of another age: trying again does not help. */
+    /** The server is not a PD, or has an incompatible version. Not retryable. */
     public static PdException unsupported(String message, Throwable cause) {
-        return new PdException(message, Kind.NOT_UNDERSTOOD, cause);
+        return new PdException(message, Kind.UNSUPPORTED, cause);
     }
 
-    /** The same, told with what it is about in front. */
+    /** Returns a copy whose message starts with {@code subject}. */
     public PdException withPrefix(String subject) {
         return new PdException(subject + ": " + getMessage(), kind, this);
     }
 
-    /** Whether another store is registered under this one's address. */
+    /** Returns whether another store is registered at this store's address. */
     public boolean isAddressTaken() {
         return kind == Kind.ADDRESS_TAKEN;
     }
 
-    /** Whether it has looked at the request, and answered no for good. */
+    /** Returns whether PD rejected the request permanently. */
     public boolean isRejection() {
-        return kind == Kind.REFUSED;
+        return kind == Kind.REJECTED;
     }
 
-    /** Whether the same request may be answered otherwise later. */
+    /** Returns whether a retry may succeed. */
     public boolean isRetryable() {
         return switch (kind) {
             case UNREACHABLE, ADDRESS_TAKEN -> true;
-            case REFUSED, NOT_UNDERSTOOD -> false;
+            case REJECTED, UNSUPPORTED -> false;
         };
     }
 }

@@ -11,21 +11,19 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Where the cluster's stores serve, as the placement driver said last. Thread-safe. */
+/** Caches the store addresses that the placement driver last returned. Thread-safe. */
 public final class StoreAddressCache implements StoreAddresses {
     private static final Logger log = LoggerFactory.getLogger(StoreAddressCache.class);
 
     private volatile Map<Long, HostAndPort> addresses = Map.of();
-    private final Map<Long, String> unreachable = new ConcurrentHashMap<>(); // told of already
+    private final Map<Long, String> invalidAddresses = new ConcurrentHashMap<>(); // already logged
 
-    /**
-     * Takes over what the placement driver says, but for addresses from before such were refused.
-     */
+    /** Replaces the cached addresses. Invalid addresses are logged and skipped. */
     public void update(List<StoreStatus> stores) {
         Map<Long, HostAndPort> next = new HashMap<>();
         for (StoreStatus status : stores) {
             String address = status.getStore().getAddress();
-            if (!address.isEmpty()) { // else it serves in a process of its own only
+            if (!address.isEmpty()) { // an embedded store has no address
                 put(next, status.getStore().getId(), address);
             }
         }
@@ -35,10 +33,10 @@ public final class StoreAddressCache implements StoreAddresses {
     private void put(Map<Long, HostAndPort> next, long storeId, String address) {
         try {
             next.put(storeId, HostAndPort.parse(address));
-        } catch (IllegalArgumentException e) { // the other stores are as good as ever
-            if (!address.equals(unreachable.put(storeId, address))) {
+        } catch (IllegalArgumentException e) { // must not affect the other stores
+            if (!address.equals(invalidAddresses.put(storeId, address))) {
                 log.warn(
-                        "store {} cannot be reached until it is started with another address: {}",
+                        "store {} is unreachable until it is restarted with a valid address: {}",
                         Long.toUnsignedString(storeId),
                         e.getMessage());
             }

@@ -1,8 +1,8 @@
 package io.flaredb.server.region;
 
 /**
- * A change of a region's members or leader was begun and did not succeed. It may be asked for
- * again. The message is one line for a person.
+ * Indicates that a configuration change or leadership transfer started but did not succeed. It is
+ * safe to retry. The message is one line for the user.
  */
 public final class ChangeFailedException extends RuntimeException {
     private static final long serialVersionUID = 1L;

@@ -3,8 +3,8 @@ package io.flaredb.server.region;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A change of a region's members was not begun, as things are: surely nothing of the region has
- * changed. The message is one line for a person, and says what is in the way.
+ * Indicates that a configuration change or leadership transfer was rejected before it started, so
+ * the region is unchanged. The message is one line for the user and gives the reason.
  */
 public final class ChangeRejectedException extends RuntimeException {
     private static final long serialVersionUID = 1L;

@@ -22,43 +22,43 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Changes who is in a region, and who leads it. All methods are the leader's and block until the
- * change is done; one at a time for each region. Thread-safe.
+ * Runs configuration changes and leadership transfers on a region's leader. Methods block until the
+ * change is complete, and each region runs one change at a time. Thread-safe.
  *
- * <p>The Raft group's members are the truth. The descriptor that clients and the placement driver
- * see follows them through the log ({@link #syncDescriptor}), whoever changed them and whoever
- * leads since.
+ * <p>The Raft configuration is authoritative. The descriptor that clients and the placement driver
+ * see is updated afterwards through the log ({@link #syncDescriptor}), even if the leader has
+ * changed in between.
  */
 public final class ConfChangeCoordinator {
     private static final Logger log = LoggerFactory.getLogger(ConfChangeCoordinator.class);
 
     private static final long FIRST_TERM = 1;
     private static final long FIRST_CONF_VERSION = 1;
-    private static final int BEGINNINGS = 3;
+    private static final int MAX_INITIAL_TRANSFERS = 3;
 
-    /** A leader knows who answers after an election timeout, which is 60 s at most. */
-    private static final Duration ALIVE_LIMIT = Duration.ofSeconds(90);
+    /** A leader knows which voters are alive after one election timeout, which is at most 60 s. */
+    private static final Duration LIVENESS_TIMEOUT = Duration.ofSeconds(90);
 
-    private static final Duration DESCRIBE_LIMIT = Duration.ofSeconds(30);
+    private static final Duration DESCRIPTOR_UPDATE_TIMEOUT = Duration.ofSeconds(30);
 
-    /** A descriptor that lags is described anew with the next heartbeat at the latest. */
-    private static final Duration CURRENT_LIMIT = Duration.ofSeconds(5);
+    /** A lagging descriptor is updated by the next heartbeat at the latest. */
+    private static final Duration DESCRIPTOR_LAG_TIMEOUT = Duration.ofSeconds(5);
 
     /**
-     * In a row that come to nothing. Each takes an election timeout at least; a store that is down
-     * ends them.
+     * The limit on consecutive attempts without progress. Each takes at least one election timeout.
+     * Attempts stop earlier if the store is down.
      */
-    private static final int CATCH_UP_TRIES = 5;
+    private static final int MAX_CATCH_UP_ATTEMPTS = 5;
 
-    /** Who was heard of for so long, beside an election timeout, has got on. */
-    private static final Duration GOT_ON = Duration.ofSeconds(20);
+    /** An attempt that outlasts the election timeout by this much counts as progress. */
+    private static final Duration PROGRESS_THRESHOLD = Duration.ofSeconds(20);
 
     private static final Duration BUSY_BACKOFF = Duration.ofMillis(200);
 
-    /** What is under way is applied within milliseconds, unless a disk stalls. */
-    private static final Duration QUIET_LIMIT = Duration.ofMillis(500);
+    /** In-flight proposals are applied within milliseconds unless a disk stalls. */
+    private static final Duration PROPOSAL_DRAIN_TIMEOUT = Duration.ofMillis(500);
 
-    /** Beyond the election timeout after which the group gives a transfer up. */
+    /** Added to the election timeout, after which the group aborts a transfer. */
     private static final Duration TRANSFER_MARGIN = Duration.ofSeconds(20);
 
     private static final long CATCH_UP_POLL_SECONDS = 5;
@@ -66,39 +66,42 @@ public final class ConfChangeCoordinator {
     /** A session expiry cutoff that matches no session, which makes the entry a no-op. */
     private static final long EXPIRE_NO_SESSIONS = 0;
 
-    private final StoreAdminClient others;
+    private final StoreAdminClient storeAdmin;
     private final LongSupplier newPeerIds;
     private final Duration electionTimeout;
 
     /**
-     * @param newPeerIds gives an id that no peer ever had; blocks
+     * Creates a coordinator.
+     *
+     * @param newPeerIds allocates an unused peer ID; may block
      */
     public ConfChangeCoordinator(
-            StoreAdminClient others, LongSupplier newPeerIds, Duration electionTimeout) {
-        this.others = others;
+            StoreAdminClient storeAdmin, LongSupplier newPeerIds, Duration electionTimeout) {
+        this.storeAdmin = storeAdmin;
         this.newPeerIds = newPeerIds;
         this.electionTimeout = electionTimeout;
     }
 
     /**
-     * Hands leadership to the peer on a store.
+     * Transfers leadership to the peer on a store.
      *
-     * @throws RegionException NotLeader, ServerIsBusy
-     * @throws IllegalArgumentException if the region has no peer there
-     * @throws ChangeRejectedException if the store does not answer
-     * @throws ChangeFailedException if that peer has not taken over; it may still
+     * @throws RegionException NotLeader or ServerIsBusy
+     * @throws IllegalArgumentException if the region has no peer on that store
+     * @throws ChangeRejectedException if the store is not responding
+     * @throws ChangeFailedException if the peer has not become leader. It may still do so later.
      */
     public void transferLeader(RegionPeer region, long storeId) {
         region.checkIsLeader();
         Peer to = requirePeer(region.descriptor(), storeId);
-        // The group would refuse it too, but only after a pause in which writes are refused.
-        alone(region, () -> transferLeader(region, to));
+        // The group also rejects a transfer during a change, but only after writes have been
+        // paused.
+        runExclusively(region, () -> transferLeader(region, to));
     }
 
     private Peer transferLeader(RegionPeer region, Peer to) {
-        if (!isAlive(region, to)) { // once asked to take over it could, whenever it wakes up
+        if (!isAlive(region, to)) { // a paused peer could act on the transfer whenever it resumes
             throw new ChangeRejectedException(
-                    "store %s does not answer region %s's leader"
+                    "store %s is not responding to the leader of region %s"
                             .formatted(Long.toUnsignedString(to.getStoreId()), region.id()),
                     null);
         }
@@ -106,32 +109,32 @@ public final class ConfChangeCoordinator {
         return to;
     }
 
-    /** With no write under way, as far as that can be waited for. */
-    private void transfer(RegionPeer region, Supplier<CompletableFuture<Void>> transferring) {
+    /** Runs a transfer with proposals paused, after a bounded wait for those in flight. */
+    private void transfer(RegionPeer region, Supplier<CompletableFuture<Void>> startTransfer) {
         try {
-            region.pauseProposals(QUIET_LIMIT);
-            await(region, transferring.get(), electionTimeout.plus(TRANSFER_MARGIN));
+            region.pauseProposals(PROPOSAL_DRAIN_TIMEOUT);
+            await(region, startTransfer.get(), electionTimeout.plus(TRANSFER_MARGIN));
         } finally {
             region.resumeProposals();
         }
     }
 
     /**
-     * Gives the region a replica on a store; done when it has caught up and votes, however long
-     * that takes. If there is one, nothing happens.
+     * Adds a replica on a store and waits, without a timeout, until it has caught up and is a
+     * voter. Does nothing if the store already has a replica.
      *
-     * @return the region as it is then
-     * @throws RegionException NotLeader, ServerIsBusy
-     * @throws IllegalArgumentException if there is no such store
-     * @throws ChangeRejectedException if the store does not answer, or refuses
-     * @throws ChangeFailedException if the store does not catch up
+     * @return the updated descriptor
+     * @throws RegionException NotLeader or ServerIsBusy
+     * @throws IllegalArgumentException if the store does not exist
+     * @throws ChangeRejectedException if the store does not respond or rejects the replica
+     * @throws ChangeFailedException if the replica does not catch up
      */
     public Region addPeer(RegionPeer region, long storeId) {
         region.checkIsLeader();
-        return alone(
+        return runExclusively(
                 region,
                 () -> {
-                    Region before = current(region);
+                    Region before = upToDateDescriptor(region);
                     if (RegionPeer.peerOn(before, storeId) != null) {
                         return before;
                     }
@@ -146,30 +149,32 @@ public final class ConfChangeCoordinator {
     }
 
     private Region add(RegionPeer region, Region before, Peer added) {
-        join(region, before, added);
-        return awaitDescribed(region, now -> now.getPeersList().contains(added));
+        createAndAddVoter(region, before, added);
+        return awaitDescriptorUpdate(
+                region, descriptor -> descriptor.getPeersList().contains(added));
     }
 
     /**
-     * The region once its descriptor names those who vote. A leader that has just come may have the
-     * last change of members in its log and the descriptor from before it: whom that does not name
-     * may vote already, so that neither its replica nor its store may be taken for free.
+     * Returns the descriptor once it lists the current voters. A new leader may have applied a
+     * configuration change but not its descriptor update. A peer that the old descriptor omits may
+     * then already be a voter, and its replica must not be destroyed or replaced.
      *
-     * @throws RegionException NotLeader, or ServerIsBusy if the descriptor stays behind
+     * @throws RegionException NotLeader, or ServerIsBusy if the descriptor is not updated in time
      */
-    private static Region current(RegionPeer region) {
+    private static Region upToDateDescriptor(RegionPeer region) {
         List<Peer> voters =
-                ask(region, () -> region.group().voters()).stream()
+                callGroup(region, () -> region.group().voters()).stream()
                         .map(PeerRegistry::protoPeer)
                         .toList();
-        CompletableFuture<Region> described =
-                region.awaitDescriptor(
-                        now -> isSame(voters, now.getPeersList()) && !region.isMembershipAssumed());
+        CompletableFuture<Region> synced =
+                region.awaitDescriptor(descriptor ->
+                        hasSamePeers(voters, descriptor.getPeersList())
+                                && !region.isMembershipAssumed());
         syncDescriptor(region);
         try {
-            return described.get(CURRENT_LIMIT.toMillis(), TimeUnit.MILLISECONDS);
+            return synced.get(DESCRIPTOR_LAG_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
         } catch (TimeoutException e) {
-            described.cancel(false);
+            synced.cancel(false);
             throw RegionErrors.serverIsBusy(BUSY_BACKOFF);
         } catch (ExecutionException e) {
             throw mapFailure(region, e);
@@ -179,18 +184,18 @@ public final class ConfChangeCoordinator {
     }
 
     /**
-     * Makes a peer and then a member of it. The group gives up a replica that is silent for an
-     * election timeout while it copies, which a pause is enough for. So it is tried again while the
-     * store answers; the replica keeps what it has.
+     * Creates a replica and adds it to the configuration. The group abandons a replica that is
+     * unresponsive for one election timeout during catch-up, which a process pause can cause. The
+     * change is therefore retried while the store responds, and the replica keeps its data.
      *
-     * <p>It is removed again only where it is sure that it has not become a member: a leader that
-     * was cut off, or does not know how the change ended, may have written it to a log that others
-     * follow. Then the region would count on a voter that is gone.
+     * <p>The replica is destroyed only if it has certainly not become a member. If the outcome is
+     * unknown, the change may be in a log that a later leader commits, and the region would then
+     * depend on a missing voter.
      */
-    private void join(RegionPeer region, Region before, Peer joining) {
-        others.createReplica(before, joining);
-        for (int tries = 1; ; tries++) {
-            long begunNanos = System.nanoTime();
+    private void createAndAddVoter(RegionPeer region, Region before, Peer joining) {
+        storeAdmin.createReplica(before, joining);
+        for (int attempts = 1; ; attempts++) {
+            long startNanos = System.nanoTime();
             try {
                 awaitConfChange(region, region.group().addPeer(PeerRegistry.raftPeer(joining)));
                 return;
@@ -198,10 +203,11 @@ public final class ConfChangeCoordinator {
                 if (!isNotCaughtUp(e)) {
                     throw e;
                 }
-                if (System.nanoTime() - begunNanos > GOT_ON.plus(electionTimeout).toNanos()) {
-                    tries = 0;
+                if (System.nanoTime() - startNanos
+                        > PROGRESS_THRESHOLD.plus(electionTimeout).toNanos()) {
+                    attempts = 0;
                 }
-                if (tries == CATCH_UP_TRIES || !hasReplica(before, joining)) {
+                if (attempts == MAX_CATCH_UP_ATTEMPTS || !probeStore(before, joining)) {
                     destroyQuietly(region.descriptor(), joining);
                     throw e;
                 }
@@ -210,14 +216,14 @@ public final class ConfChangeCoordinator {
     }
 
     private static boolean isNotCaughtUp(ChangeFailedException failure) {
-        return failure.getCause() instanceof ExecutionException ended
-                && ended.getCause() instanceof NotCaughtUpException;
+        return failure.getCause() instanceof ExecutionException execution
+                && execution.getCause() instanceof NotCaughtUpException;
     }
 
-    /** Whether the store answers; what it has already it does not make anew. */
-    private boolean hasReplica(Region before, Peer joining) {
+    /** Probes the store with {@code createReplica}, which is idempotent. */
+    private boolean probeStore(Region before, Peer joining) {
         try {
-            others.createReplica(before, joining);
+            storeAdmin.createReplica(before, joining);
             return true;
         } catch (ChangeRejectedException | IllegalArgumentException e) {
             return false;
@@ -225,72 +231,74 @@ public final class ConfChangeCoordinator {
     }
 
     /**
-     * Takes the replica on a store away, with its data. If it leads, leadership is handed over and
-     * the caller told to ask the new leader.
+     * Removes the replica on a store and deletes its data. If that replica is the leader, transfers
+     * leadership and redirects the caller to the new leader.
      *
-     * @return the region as it is then
-     * @throws RegionException NotLeader, ServerIsBusy
+     * @return the updated descriptor
+     * @throws RegionException NotLeader or ServerIsBusy
      * @throws IllegalArgumentException if it is the only replica
-     * @throws ChangeRejectedException if too many of the others do not answer
-     * @throws ChangeFailedException if that is not agreed upon
+     * @throws ChangeRejectedException if the remaining live replicas would not form a quorum
+     * @throws ChangeFailedException if the change is not committed
      */
     public Region removePeer(RegionPeer region, long storeId) {
         region.checkIsLeader();
-        return alone(
+        return runExclusively(
                 region,
                 () -> {
-                    Region before = current(region);
-                    Peer gone = RegionPeer.peerOn(before, storeId);
-                    if (gone == null) {
+                    Region before = upToDateDescriptor(region);
+                    Peer removed = RegionPeer.peerOn(before, storeId);
+                    if (removed == null) {
                         return before;
                     }
                     if (before.getPeersCount() == 1) {
                         throw new IllegalArgumentException(
-                                "store %s holds the only replica of region %s: add another first"
+                                "store %s has the only replica of region %s; add another replica first"
                                         .formatted(Long.toUnsignedString(storeId), region.id()));
                     }
-                    if (gone.equals(region.self())) {
-                        checkMajorityStays(region, before, gone);
+                    if (removed.equals(region.self())) {
+                        checkQuorumAfterRemoval(region, before, removed);
                         transferLeaderToAnyPeer(region);
                         throw RegionErrors.notLeader(region, region.state().leader());
                     }
-                    boolean answers = isAlive(region, gone);
-                    Region now = remove(region, before, gone);
-                    if (answers) { // else it finds out by itself, and would be waited for
-                        destroyQuietly(now, gone);
+                    boolean isAlive = isAlive(region, removed);
+                    Region descriptor = remove(region, before, removed);
+                    // an unresponsive store would block the call, and cleans up itself later
+                    if (isAlive) {
+                        destroyQuietly(descriptor, removed);
                     }
-                    return now;
+                    return descriptor;
                 });
     }
 
-    private static Region remove(RegionPeer region, Region before, Peer gone) {
-        checkMajorityStays(region, before, gone);
-        awaitConfChange(region, region.group().removePeer(PeerRegistry.raftPeer(gone)));
-        return awaitDescribed(region, now -> !now.getPeersList().contains(gone));
+    private static Region remove(RegionPeer region, Region before, Peer removed) {
+        checkQuorumAfterRemoval(region, before, removed);
+        awaitConfChange(region, region.group().removePeer(PeerRegistry.raftPeer(removed)));
+        return awaitDescriptorUpdate(
+                region, descriptor -> !descriptor.getPeersList().contains(removed));
     }
 
     /**
-     * Refuses a removal after which too few answer: the group would take it into its log all the
-     * same and never have a leader again. What adds a peer needs no such check, since whoever has
-     * caught up answers, and stands for one that does not.
+     * Rejects a removal that would leave no live quorum. The group would append the change anyway
+     * and never elect a leader again. Adding a peer needs no such check, because a peer that has
+     * just caught up is alive.
      */
-    private static void checkMajorityStays(RegionPeer region, Region before, Peer gone) {
+    private static void checkQuorumAfterRemoval(RegionPeer region, Region before, Peer removed) {
         List<io.flaredb.raft.RaftPeer> alive = aliveVoters(region);
-        List<Peer> silent =
+        List<Peer> unresponsive =
                 before.getPeersList().stream()
-                        .filter(peer -> !peer.equals(gone))
+                        .filter(peer -> !peer.equals(removed))
                         .filter(peer -> !alive.contains(PeerRegistry.raftPeer(peer)))
                         .toList();
-        int rest = before.getPeersCount() - 1;
-        if (rest - silent.size() <= rest / 2) {
+        int remaining = before.getPeersCount() - 1;
+        if (remaining - unresponsive.size() <= remaining / 2) {
             throw new ChangeRejectedException(
-                    ("region %s would have no majority without its replica on store %s, as these"
-                                    + " stores do not answer: %s. Remove the replicas there first, or"
-                                    + " wait until they answer")
+                    ("removing the replica of region %s on store %s would lose"
+                                    + " quorum because these stores are not responding: %s."
+                                    + " Remove their replicas first, or wait until they recover")
                             .formatted(
                                     region.id(),
-                                    Long.toUnsignedString(gone.getStoreId()),
-                                    silent.stream()
+                                    Long.toUnsignedString(removed.getStoreId()),
+                                    unresponsive.stream()
                                             .map(peer -> Long.toUnsignedString(peer.getStoreId()))
                                             .collect(Collectors.joining(", "))),
                     null);
@@ -298,35 +306,35 @@ public final class ConfChangeCoordinator {
     }
 
     private static List<io.flaredb.raft.RaftPeer> aliveVoters(RegionPeer region) {
-        return await(region, region.group().aliveVoters(), ALIVE_LIMIT);
+        return await(region, region.group().aliveVoters(), LIVENESS_TIMEOUT);
     }
 
     private static boolean isAlive(RegionPeer region, Peer peer) {
         return aliveVoters(region).contains(PeerRegistry.raftPeer(peer));
     }
 
-    private static <T> T ask(RegionPeer region, Supplier<T> question) {
+    private static <T> T callGroup(RegionPeer region, Supplier<T> call) {
         try {
-            return question.get();
+            return call.get();
         } catch (RaftFailure e) {
             throw RegionErrors.of(region, e);
         }
     }
 
     /**
-     * Hands leadership to another peer.
+     * Transfers leadership to any other peer.
      *
      * @throws RegionException NotLeader
-     * @throws ChangeFailedException if nobody took over within an election timeout
+     * @throws ChangeFailedException if no peer became leader within an election timeout
      */
     public void transferLeaderToAnyPeer(RegionPeer region) {
         transfer(region, () -> region.group().transferLeadership());
     }
 
     /**
-     * Of a new region the placement driver names the peers in an order of its own, so that not all
-     * leaders begin at one store: whoever was elected first hands over to the first of them, if
-     * that answers. It gives up soon, since it takes no writes while it tries.
+     * Transfers leadership of a new region to its first peer, if that peer is alive. The placement
+     * driver orders the peers so that this spreads leaders across stores. There are few attempts
+     * because writes are rejected during each.
      */
     public void transferToPreferredLeader(RegionPeer region) {
         Region descriptor = region.descriptor();
@@ -334,62 +342,68 @@ public final class ConfChangeCoordinator {
         boolean isNew =
                 region.state().term() == FIRST_TERM
                         && descriptor.getEpoch().getConfVersion() == FIRST_CONF_VERSION;
-        if (isNew && !first.equals(region.self()) && region.countInitialTransfer() <= BEGINNINGS) {
+        if (isNew
+                && !first.equals(region.self())
+                && region.countInitialTransfer() <= MAX_INITIAL_TRANSFERS) {
             try {
                 transferLeader(region, first.getStoreId());
             } catch (RegionException | ChangeRejectedException | ChangeFailedException e) {
-                log.debug("region {} stays where it is", region.id(), e);
+                log.debug("region {}: transfer to the preferred leader failed", region.id(), e);
             }
         }
     }
 
     /**
-     * Replaces a peer whose store was lost by one on another store: adds the one, then removes the
-     * other. What is done by now is not done again, so asking again finishes what was cut short.
+     * Replaces the peer of a lost store by adding the new peer and then removing the old one.
+     * Completed steps are skipped, so a retry finishes an interrupted replacement.
      *
-     * <p>Rejected: both in one change. Until it is agreed upon, the leader asks a majority of the
-     * new members only whether it still leads; the rest of the old ones could have another leader.
+     * <p>A single joint change would be unsafe. Until it commits, the leader confirms its
+     * leadership only with a quorum of the new configuration, while the old configuration could
+     * elect another leader.
      *
-     * @throws RegionException NotLeader, ServerIsBusy
-     * @throws ChangeRejectedException if the new store does not answer or refuses, or too many of
-     *     those who would stay do not answer
-     * @throws ChangeFailedException if the new store does not catch up, or that is not agreed upon
+     * @throws RegionException NotLeader or ServerIsBusy
+     * @throws ChangeRejectedException if the new store does not respond or rejects the replica, or
+     *     if the remaining live replicas would not form a quorum
+     * @throws ChangeFailedException if the new replica does not catch up or a change is not
+     *     committed
      */
     public void replace(RegionPeer region, ReplacePeer replace) {
         region.checkIsLeader();
-        alone(
+        runExclusively(
                 region,
                 () -> {
-                    Region now = current(region);
-                    if (!now.getPeersList().contains(replace.getRemove())) {
-                        return now;
+                    Region descriptor = upToDateDescriptor(region);
+                    if (!descriptor.getPeersList().contains(replace.getRemove())) {
+                        return descriptor;
                     }
                     if (replace.hasAdd()
-                            && RegionPeer.peerOn(now, replace.getAdd().getStoreId()) == null) {
-                        now = add(region, now, replace.getAdd());
+                            && RegionPeer.peerOn(descriptor, replace.getAdd().getStoreId())
+                                    == null) {
+                        descriptor = add(region, descriptor, replace.getAdd());
                     }
-                    return remove(region, now, replace.getRemove());
+                    return remove(region, descriptor, replace.getRemove());
                 });
     }
 
     /**
-     * Makes the descriptor say who the members are, if it does not. To be called whenever leader or
-     * members have changed; does nothing where this replica does not lead.
+     * Proposes a descriptor update if the descriptor differs from the Raft configuration. Call it
+     * whenever the leader or the configuration changes. Does nothing on a follower.
      */
     public static void syncDescriptor(RegionPeer region) {
-        Region now = region.descriptor();
+        Region descriptor = region.descriptor();
         if (!region.isLeader()) {
             return;
         }
         List<Peer> members =
                 region.group().members().voters().stream().map(PeerRegistry::protoPeer).toList();
-        boolean described = isSame(members, now.getPeersList()) && !region.isMembershipAssumed();
-        if (members.isEmpty() || described) {
+        boolean synced =
+                hasSamePeers(members, descriptor.getPeersList()) && !region.isMembershipAssumed();
+        if (members.isEmpty() || synced) {
             return;
         }
-        RegionEpoch epoch = now.getEpoch();
+        RegionEpoch epoch = descriptor.getEpoch();
         Region next =
-                now.toBuilder()
+                descriptor.toBuilder()
                         .setEpoch(epoch.toBuilder().setConfVersion(epoch.getConfVersion() + 1))
                         .clearPeers()
                         .addAllPeers(members)
@@ -397,21 +411,18 @@ public final class ConfChangeCoordinator {
         region.propose(new RaftCommand.UpdateRegion(Bytes.wrap(next.toByteArray())));
     }
 
-    private static boolean isSame(List<Peer> some, List<Peer> others) {
-        return some.size() == others.size() && some.containsAll(others);
+    private static boolean hasSamePeers(List<Peer> first, List<Peer> second) {
+        return first.size() == second.size() && first.containsAll(second);
     }
 
-    private static Region awaitDescribed(RegionPeer region, Predicate<Region> until) {
-        CompletableFuture<Region> described = region.awaitDescriptor(until);
+    private static Region awaitDescriptorUpdate(RegionPeer region, Predicate<Region> condition) {
+        CompletableFuture<Region> synced = region.awaitDescriptor(condition);
         syncDescriptor(region);
-        return await(region, described, DESCRIBE_LIMIT);
+        return await(region, synced, DESCRIPTOR_UPDATE_TIMEOUT);
     }
 
-    /**
-     * Carries out a change of members unless one is under way, which a repeated request is told
-     * until that has ended.
-     */
-    private static <T> T alone(RegionPeer region, Supplier<T> change) {
+    /** Runs a change, or throws ServerIsBusy if the region is already running one. */
+    private static <T> T runExclusively(RegionPeer region, Supplier<T> change) {
         if (!region.tryBeginChange()) {
             throw RegionErrors.serverIsBusy(BUSY_BACKOFF);
         }
@@ -422,14 +433,16 @@ public final class ConfChangeCoordinator {
         }
     }
 
-    private void destroyQuietly(Region region, Peer gone) {
+    private void destroyQuietly(Region region, Peer removed) {
         try {
-            others.destroyReplica(region, gone);
+            storeAdmin.destroyReplica(region, removed);
         } catch (RuntimeException e) {
-            // The members are others in any case. The store finds out by itself that it is a member
-            // no more.
+            // The peer is no longer a member. Its store will detect that and destroy the replica.
             log.info(
-                    "replica {} of region {} stays behind: {}", gone, region.getId(), messageOf(e));
+                    "could not destroy replica {} of region {}: {}",
+                    removed,
+                    region.getId(),
+                    messageOf(e));
         }
     }
 

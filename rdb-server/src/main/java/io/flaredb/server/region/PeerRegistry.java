@@ -31,13 +31,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The replicas on this store. Thread-safe; what makes or removes one waits for the disk, and such
- * changes take turns.
+ * Owns the replicas on this store. Thread-safe. Creating and removing replicas is serialized and
+ * blocks on the disk.
  */
 public final class PeerRegistry {
     private static final Logger log = LoggerFactory.getLogger(PeerRegistry.class);
 
-    /** A descriptor that no change of members has touched names all who were there at the start. */
+    /** At this version, the descriptor lists the bootstrap configuration. */
     private static final long FIRST_CONF_VERSION = 1;
 
     private final TimeSource clock;
@@ -46,32 +46,33 @@ public final class PeerRegistry {
     private final RaftHost host;
     private final Consumer<RegionPeer> onChange;
     private final Consumer<Throwable> onFatal;
-    private final ChecksumWorker digests;
+    private final ChecksumWorker checksumWorker;
     private final Map<RegionId, RegionPeer> peers = new ConcurrentHashMap<>();
 
-    private final ProposalLimiter underWay = new ProposalLimiter(new BatchingExecutor());
-    private final Map<RegionId, Expected> expected = new HashMap<>(); // guarded by this
+    private final ProposalLimiter proposalLimiter = new ProposalLimiter(new BatchingExecutor());
+    private final Map<RegionId, PendingSnapshot> pendingSnapshots =
+            new HashMap<>(); // guarded by this
     private boolean running; // guarded by this
 
-    /** The records of a replica that was made. */
-    private record Expected(RegionPeer peer, long bytes, long sinceNanos) {
-        /** By then a leader that wants to send them has been heard of. */
-        private static final long BEGINNING_NANOS = TimeUnit.MINUTES.toNanos(1);
+    /** The estimated size of the snapshot that a new replica is about to receive. */
+    private record PendingSnapshot(RegionPeer peer, long bytes, long sinceNanos) {
+        /** A leader that intends to send the snapshot makes contact within this time. */
+        private static final long LEADER_CONTACT_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(1);
 
-        long bytesToCome(long nowNanos) {
-            boolean lacksRecords = peer.isMembershipAssumed() && peer.snapshotInstallCount() == 0;
-            boolean begins = nowNanos - sinceNanos < BEGINNING_NANOS;
-            return lacksRecords && (begins || peer.state().leader() != null) ? bytes : 0;
+        long pendingBytes(long nowNanos) {
+            boolean needsSnapshot = peer.isMembershipAssumed() && peer.snapshotInstallCount() == 0;
+            boolean isRecent = nowNanos - sinceNanos < LEADER_CONTACT_TIMEOUT_NANOS;
+            return needsSnapshot && (isRecent || peer.state().leader() != null) ? bytes : 0;
         }
     }
 
     /**
-     * No replica runs yet.
+     * Creates an empty registry.
      *
-     * @param host runs their groups
-     * @param onChange told of replicas whose leader or members changed, on the thread that applies
-     *     their log: must not block
-     * @param onFatal told when removing a replica failed, or a check has met damaged records
+     * @param host runs the Raft groups
+     * @param onChange called on a replica's apply thread when its leader or configuration changes;
+     *     must not block
+     * @param onFatal called if removing a replica fails or a consistency check detects corruption
      */
     public PeerRegistry(
             StorageEngine engine,
@@ -86,17 +87,17 @@ public final class PeerRegistry {
         this.host = host;
         this.onChange = onChange;
         this.onFatal = onFatal;
-        this.digests = new ChecksumWorker(engine, onFatal);
+        this.checksumWorker = new ChecksumWorker(engine, onFatal);
     }
 
-    /** Starts the replicas the engine remembers, and removes those whose removal was cut short. */
+    /** Starts the stored replicas, and completes any interrupted removals. */
     public synchronized void startAll() {
         Map.copyOf(engine.regions())
                 .forEach((id, stored) -> {
                     Region descriptor = RegionPeer.parse(id, stored);
                     Peer self = RegionPeer.peerOn(descriptor, storeId);
                     if (self == null || engine.replicas().isBeingDestroyed(id)) {
-                        destroyRecords(peer(descriptor, Peer.getDefaultInstance()));
+                        destroyData(peer(descriptor, Peer.getDefaultInstance()));
                     } else {
                         start(peer(descriptor, self));
                     }
@@ -105,21 +106,21 @@ public final class PeerRegistry {
     }
 
     private RegionPeer peer(Region descriptor, Peer self) {
-        return new RegionPeer(engine, descriptor, self, underWay);
+        return new RegionPeer(engine, descriptor, self, proposalLimiter);
     }
 
-    /** All replicas. */
+    /** Returns all replicas. */
     public Collection<RegionPeer> all() {
         return peers.values();
     }
 
-    /** The replica of a region; null: there is none. */
+    /** Returns the replica of a region, or null if there is none. */
     public @Nullable RegionPeer find(RegionId id) {
         return peers.get(id);
     }
 
     /**
-     * The replica of the region that holds a key.
+     * Returns the replica of the region that contains a key.
      *
      * @throws RegionException RegionNotFound
      */
@@ -133,21 +134,24 @@ public final class PeerRegistry {
     }
 
     /**
-     * Cuts the logs of all replicas as far as what is applied goes, soon. Where nothing is written
-     * that would never come about by itself, and each time frees what the one before has cut off.
+     * Compacts every replica's log up to its applied index, asynchronously. An idle region never
+     * triggers compaction itself. Each call frees the space that the previous call truncated.
      */
     public void compactLogs() {
         for (RegionPeer peer : peers.values()) {
-            cutLog(peer)
+            compactLog(peer)
                     .whenComplete((done, failure) -> {
                         if (failure != null) {
-                            log.debug("the log of region {} is cut later", peer.id(), failure);
+                            log.debug(
+                                    "log compaction of region {} failed and will be retried",
+                                    peer.id(),
+                                    failure);
                         }
                     });
         }
     }
 
-    private static CompletableFuture<Void> cutLog(RegionPeer peer) {
+    private static CompletableFuture<Void> compactLog(RegionPeer peer) {
         try {
             return peer.group().snapshot();
         } catch (RegionException starting) {
@@ -156,15 +160,15 @@ public final class PeerRegistry {
     }
 
     /**
-     * Makes an empty replica that waits to hear from the region's leader. An older replica of the
-     * region that is a member no more makes way. Repeating it changes nothing.
+     * Creates an empty replica that waits for the region's leader. It replaces an older replica of
+     * the region that is no longer a member. Idempotent.
      *
-     * @param region as its leader knows it
+     * @param region the leader's descriptor
      * @param self the new peer
-     * @param sizeBytes of the region's records, about
-     * @throws IllegalArgumentException if this store cannot hold it
-     * @throws ChangeRejectedException if the stored replicas have not started yet, one of which may
-     *     be the region's, or the store is stopping, or has no room for the records
+     * @param sizeBytes the approximate size of the region
+     * @throws IllegalArgumentException if the replica is invalid or conflicts with an existing one
+     * @throws ChangeRejectedException if the store is stopping, lacks disk space, or has not
+     *     started its stored replicas, which may include this region
      */
     public synchronized void create(Region region, Peer self, long sizeBytes) {
         if (!running) {
@@ -172,81 +176,85 @@ public final class PeerRegistry {
         }
         if (self.getStoreId() != storeId) {
             throw new IllegalArgumentException(
-                    "peer %s belongs on store %s, this is store %s"
+                    "peer %s belongs to store %s, but this is store %s"
                             .formatted(
                                     Long.toUnsignedString(self.getId()),
                                     Long.toUnsignedString(self.getStoreId()),
                                     Long.toUnsignedString(storeId)));
         }
-        RegionPeer made = peer(withPeer(region, self), self);
-        checkSound(made);
+        RegionPeer created = peer(withPeer(region, self), self);
+        validate(created);
         if (!region.getPeersList().contains(self)) {
-            made.assumeMembership();
+            created.assumeMembership();
         }
-        for (RegionPeer known : new ArrayList<>(peers.values())) {
-            if (!known.id().equals(made.id()) && !known.range().intersect(made.range()).isEmpty()) {
+        for (RegionPeer existing : new ArrayList<>(peers.values())) {
+            if (!existing.id().equals(created.id())
+                    && !existing.range().intersect(created.range()).isEmpty()) {
                 throw new IllegalArgumentException(
-                        "region %s shares keys with region %s, which is here"
-                                .formatted(made.id(), known.id()));
+                        "region %s overlaps region %s on this store"
+                                .formatted(created.id(), existing.id()));
             }
         }
-        RegionPeer known = peers.get(made.id());
-        if (known != null && known.self().equals(self)) {
+        RegionPeer existing = peers.get(created.id());
+        if (existing != null && existing.self().equals(self)) {
             return;
         }
-        if (known != null) {
-            checkReplaceable(known, region);
-            destroy(known);
+        if (existing != null) {
+            checkReplaceable(existing, region);
+            destroy(existing);
         }
-        // The estimates have what was deleted, too. But a copy that turns out to be too large is
-        // tried again and again, and the region's members cannot be changed meanwhile.
-        long othersBytes =
+        // The estimate includes deleted data, so this check is conservative. A snapshot that does
+        // not fit would be retried repeatedly and block other configuration changes.
+        long otherPendingBytes =
                 peers.values().stream()
-                        .map(other -> expected.get(other.id()))
-                        .mapToLong(other -> other == null ? 0 : other.bytesToCome(clock.nanoTime()))
+                        .map(other -> pendingSnapshots.get(other.id()))
+                        .mapToLong(
+                                other -> other == null ? 0 : other.pendingBytes(clock.nanoTime()))
                         .sum();
         try {
-            engine.replicas().refuseUnlessRoomFor(sizeBytes + othersBytes);
+            engine.replicas().refuseUnlessRoomFor(sizeBytes + otherPendingBytes);
         } catch (NotWritableException e) {
             throw new ChangeRejectedException(String.valueOf(e.getMessage()), e);
         }
         FailPoint.CREATING.reached();
-        engine.putRegion(made.id(), made.descriptor().toByteArray());
+        engine.putRegion(created.id(), created.descriptor().toByteArray());
         FailPoint.CREATED.reached();
-        expected.put(made.id(), new Expected(made, sizeBytes, clock.nanoTime()));
-        start(made);
+        pendingSnapshots.put(
+                created.id(), new PendingSnapshot(created, sizeBytes, clock.nanoTime()));
+        start(created);
     }
 
-    /** What could not be started must not be stored: the store would never start again. */
-    private void checkSound(RegionPeer made) {
-        made.peers(); // ids that are 0 are refused
-        if (made.range().isEmpty()) {
+    /** Validates a replica before it is stored. An invalid one would prevent every restart. */
+    private void validate(RegionPeer created) {
+        created.peers(); // rejects IDs that are 0
+        if (created.range().isEmpty()) {
             throw new IllegalArgumentException(
-                    "region %s: start_key must be below end_key".formatted(made.id()));
+                    "region %s: start_key must be below end_key".formatted(created.id()));
         }
-        if (!made.self().equals(RegionPeer.peerOn(made.descriptor(), storeId))) {
+        if (!created.self().equals(RegionPeer.peerOn(created.descriptor(), storeId))) {
             throw new IllegalArgumentException(
-                    "region %s has another peer on this store".formatted(made.id()));
+                    "region %s has another peer on this store".formatted(created.id()));
         }
     }
 
-    private static void checkReplaceable(RegionPeer known, Region region) {
-        boolean member = region.getPeersList().contains(known.self());
-        boolean older = compareConfVersions(region, known.descriptor()) < 0;
-        if (member || older || votes(known, region)) {
+    private static void checkReplaceable(RegionPeer existing, Region region) {
+        boolean member = region.getPeersList().contains(existing.self());
+        boolean older = compareConfVersions(region, existing.descriptor()) < 0;
+        if (member || older || isVoter(existing, region)) {
             throw new IllegalArgumentException(
-                    "region %s has peer %s on this store already"
-                            .formatted(known.id(), Long.toUnsignedString(known.self().getId())));
+                    "region %s already has peer %s on this store"
+                            .formatted(
+                                    existing.id(), Long.toUnsignedString(existing.self().getId())));
         }
     }
 
     /**
-     * Whether the group has made the replica a voter, as far as it knows, and a descriptor that
-     * does not name it may only be behind that.
+     * Returns whether the replica is a committed voter that {@code region} may omit only because
+     * that descriptor is stale.
      */
-    private static boolean votes(RegionPeer known, Region region) {
-        return known.committedVoters().contains(raftPeer(known.self()))
-                && compareConfVersions(region, known.descriptor()) <= 0;
+    private static boolean isVoter(RegionPeer existing, Region region) {
+        return existing.committedVoters().contains(raftPeer(existing.self()))
+                && compareConfVersions(region, existing.descriptor()) <= 0;
     }
 
     private static int compareConfVersions(Region one, Region other) {
@@ -255,29 +263,29 @@ public final class PeerRegistry {
     }
 
     /**
-     * Removes a replica with its records, unless it is another peer's. Repeating it changes
-     * nothing.
+     * Removes a replica and its data, unless the replica belongs to a different peer. Idempotent.
      *
-     * @param region as its leader knows it
-     * @param gone must not be among its peers
-     * @throws IllegalArgumentException if it is, or the group has made it a voter since
+     * @param region the leader's descriptor
+     * @param target the peer to remove
+     * @throws IllegalArgumentException if the descriptor lists the peer, or the peer has since
+     *     become a voter
      */
-    public synchronized void remove(Region region, Peer gone) {
-        if (region.getPeersList().contains(gone)) {
+    public synchronized void remove(Region region, Peer target) {
+        if (region.getPeersList().contains(target)) {
             throw new IllegalArgumentException(
                     "peer %s is a member of region %s"
                             .formatted(
-                                    Long.toUnsignedString(gone.getId()),
+                                    Long.toUnsignedString(target.getId()),
                                     Long.toUnsignedString(region.getId())));
         }
-        RegionPeer known = peers.get(new RegionId(region.getId()));
-        if (known != null && known.self().equals(gone) && running) {
-            if (votes(known, region)) {
+        RegionPeer existing = peers.get(new RegionId(region.getId()));
+        if (existing != null && existing.self().equals(target) && running) {
+            if (isVoter(existing, region)) {
                 throw new IllegalArgumentException(
-                        "peer %s votes in region %s"
-                                .formatted(Long.toUnsignedString(gone.getId()), known.id()));
+                        "peer %s is a voter in region %s"
+                                .formatted(Long.toUnsignedString(target.getId()), existing.id()));
             }
-            destroy(known);
+            destroy(existing);
         }
     }
 
@@ -289,10 +297,10 @@ public final class PeerRegistry {
                         : RaftConfiguration.UNKNOWN;
         RegionStateMachine machine =
                 new RegionStateMachine(
-                        engine, peer.stateMachine(), peer, peer.checksums(), digests);
+                        engine, peer.stateMachine(), peer, peer.checksums(), checksumWorker);
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);
-        peer.onStarted(group, () -> soon("region-removal", () -> removed(peer)));
+        peer.onStarted(group, () -> runAsync("region-removal", () -> onRemoved(peer)));
         group.addListener(
                 new GroupListener() {
                     @Override
@@ -313,8 +321,8 @@ public final class PeerRegistry {
                 });
     }
 
-    /** The log said that this peer is a member no more. */
-    private synchronized void removed(RegionPeer peer) {
+    /** Called when the log has removed this peer from the region. */
+    private synchronized void onRemoved(RegionPeer peer) {
         if (running && peers.get(peer.id()) == peer) {
             destroy(peer);
         }
@@ -326,16 +334,16 @@ public final class PeerRegistry {
                 Long.toUnsignedString(peer.self().getId()),
                 peer.id());
         peers.remove(peer.id());
-        expected.remove(peer.id());
+        pendingSnapshots.remove(peer.id());
         peer.remove();
-        destroyRecords(peer);
+        destroyData(peer);
     }
 
-    private void destroyRecords(RegionPeer peer) {
+    private void destroyData(RegionPeer peer) {
         engine.replicas().destroy(peer.id(), peer.range());
     }
 
-    private void soon(String name, Runnable work) {
+    private void runAsync(String name, Runnable work) {
         Thread.ofVirtual()
                 .name(name)
                 .start(() -> {
@@ -348,12 +356,12 @@ public final class PeerRegistry {
     }
 
     /**
-     * No more replicas are made, removed or checked. Their groups are the host's to close, and the
-     * engine, which waits for checks under way, after that.
+     * Stops creating, removing and checking replicas. The caller must then close the Raft host, and
+     * finally the engine, which waits for running checks.
      */
     public synchronized void close() {
         running = false;
-        digests.close();
+        checksumWorker.close();
     }
 
     static io.flaredb.raft.RaftPeer raftPeer(Peer peer) {
@@ -365,7 +373,7 @@ public final class PeerRegistry {
     }
 
     private static Region withPeer(Region region, Peer peer) {
-        List<Peer> known = region.getPeersList();
-        return known.contains(peer) ? region : region.toBuilder().addPeers(peer).build();
+        List<Peer> existing = region.getPeersList();
+        return existing.contains(peer) ? region : region.toBuilder().addPeers(peer).build();
     }
 }

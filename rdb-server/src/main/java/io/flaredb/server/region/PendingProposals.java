@@ -9,63 +9,64 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
- * A replica's proposals that have no outcome yet. There are none while leadership is handed over:
- * their fate would be unknown. Thread-safe.
+ * Counts a replica's in-flight proposals, and pauses new ones during a leadership transfer because
+ * their outcome would be unknown. Thread-safe.
  */
 final class PendingProposals {
-    private static final long QUIET_CHECK_NANOS = 500_000;
+    private static final long POLL_INTERVAL_NANOS = 500_000;
 
     private final RegionPeer region;
-    private final AtomicInteger proposed = new AtomicInteger(); // and without an outcome
-    private final AtomicInteger handingOver = new AtomicInteger(); // attempts under way
+    private final AtomicInteger inFlight = new AtomicInteger();
+    private final AtomicInteger pauses = new AtomicInteger(); // concurrent transfers
 
     PendingProposals(RegionPeer region) {
         this.region = region;
     }
 
     /**
-     * Makes a proposal, unless leadership is being handed over.
+     * Submits a proposal unless proposals are paused.
      *
-     * @param whenEnded run in any case, before the result is told
-     * @return fails as {@link RegionPeer#propose}
+     * @param onComplete always runs, before the returned future completes
+     * @return fails like {@link RegionPeer#propose}
      */
     <R> CompletableFuture<R> add(
             Supplier<CompletableFuture<ApplyResult>> proposal,
-            Runnable whenEnded,
-            Function<ApplyResult, R> result) {
-        proposed.incrementAndGet(); // before looking: who hands over does it the other way round
-        return begun(proposal)
+            Runnable onComplete,
+            Function<ApplyResult, R> toResult) {
+        // Increment before reading pauses. pause() uses the opposite order.
+        inFlight.incrementAndGet();
+        return submit(proposal)
                 .handle((applied, failure) -> {
-                    proposed.decrementAndGet();
-                    whenEnded.run();
+                    inFlight.decrementAndGet();
+                    onComplete.run();
                     if (failure != null) {
                         throw RegionErrors.of(region, failure);
                     }
-                    return result.apply(applied);
+                    return toResult.apply(applied);
                 });
     }
 
-    private CompletableFuture<ApplyResult> begun(
+    private CompletableFuture<ApplyResult> submit(
             Supplier<CompletableFuture<ApplyResult>> proposal) {
         try {
-            return handingOver.get() > 0
+            return pauses.get() > 0
                     ? CompletableFuture.failedFuture(RegionErrors.serverIsBusy())
                     : proposal.get();
-        } catch (RuntimeException | Error e) { // else it would count for ever
+        } catch (RuntimeException | Error e) { // otherwise the count would leak
             return CompletableFuture.failedFuture(e);
         }
     }
 
     /** See {@link RegionPeer#pauseProposals}. */
-    void pause(Duration limit) {
-        handingOver.incrementAndGet();
-        long deadlineNanos = System.nanoTime() + limit.toNanos();
-        while (proposed.get() > 0 && System.nanoTime() - deadlineNanos < 0) {
-            LockSupport.parkNanos(QUIET_CHECK_NANOS);
+    void pause(Duration timeout) {
+        pauses.incrementAndGet();
+        long deadlineNanos = System.nanoTime() + timeout.toNanos();
+        while (inFlight.get() > 0 && System.nanoTime() - deadlineNanos < 0) {
+            LockSupport.parkNanos(POLL_INTERVAL_NANOS);
         }
     }
 
     void resume() {
-        handingOver.decrementAndGet();
+        pauses.decrementAndGet();
     }
 }

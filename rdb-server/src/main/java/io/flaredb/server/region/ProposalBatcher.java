@@ -16,62 +16,69 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Puts the clients' entries that come together into one entry of the log: what a message of many
- * commands brings costs the log, the followers and the library once. So does what comes while
- * enough entries are under way. Thread-safe.
+ * Batches a region's client commands into one log entry, which amortizes the cost of the log,
+ * replication and JRaft. A batch contains the commands of one stream message, or those that arrive
+ * while the in-flight limit is reached. Thread-safe.
  *
- * <p>An entry that comes alone goes alone: nothing here waits for more to come. Where other regions
- * are written to as well, each gathers until its turn comes, see {@link ProposalLimiter}.
+ * <p>Batching adds no delay: a single command is proposed immediately. If several regions are
+ * receiving writes, each accumulates commands until {@link ProposalLimiter} schedules it.
  */
 final class ProposalBatcher {
-    private static final int MAX_PARTS = 512;
+    private static final int MAX_COMMANDS = 512;
 
-    /** An entry is closed at this size; a single part may be larger. */
+    /** The size limit of a batch. A single command may exceed it. */
     private static final int MAX_BYTES = 128 * 1024;
 
     private final Function<RaftCommand, CompletableFuture<ApplyResult>> group;
-    private final Queue<Waiting> waiting = new ConcurrentLinkedQueue<>(); // bounded by the backlog
-    private final AtomicBoolean woken = new AtomicBoolean(); // someone will look there
-    private final AtomicBoolean turnComes = new AtomicBoolean(); // so will its turn
-    private final AtomicInteger underWay = new AtomicInteger(); // entries
-    private final ProposalLimiter inStore;
+    // bounded by WriteAdmission
+    private final Queue<QueuedCommand> queue = new ConcurrentLinkedQueue<>();
+    private final AtomicBoolean drainScheduled = new AtomicBoolean();
+    private final AtomicBoolean deferredDrainScheduled = new AtomicBoolean();
+    private final AtomicInteger inFlight = new AtomicInteger(); // log entries
+    private final ProposalLimiter limiter;
 
     /**
-     * @param from where it came from, and its outcome is told
+     * A queued command.
+     *
+     * @param origin the executor that submitted the command and completes its outcome
      */
-    private record Waiting(
-            RaftCommand.ClientCommand entry,
-            Executor from,
+    private record QueuedCommand(
+            RaftCommand.ClientCommand command,
+            Executor origin,
             CompletableFuture<ApplyResult> outcome) {}
 
     /**
-     * @param group proposes an entry; never throws
-     * @param inStore the same one for all regions
+     * Creates a batcher.
+     *
+     * @param group proposes a log entry; must not throw
+     * @param limiter shared by all regions of the store
      */
     ProposalBatcher(
-            Function<RaftCommand, CompletableFuture<ApplyResult>> group, ProposalLimiter inStore) {
+            Function<RaftCommand, CompletableFuture<ApplyResult>> group, ProposalLimiter limiter) {
         this.group = group;
-        this.inStore = inStore;
+        this.limiter = limiter;
     }
 
     /**
-     * Proposes a client's entry.
+     * Proposes a client command.
      *
-     * @param soon runs tasks once its thread has seen what else has come; or at once, then the
-     *     entry goes alone
-     * @return completed by {@code soon} as well, together with those of others that came from there
-     * @throws Error if the caller's stack is full, say; then the entry is not proposed
+     * @param executor runs the proposal. Commands that are queued before it runs share a batch, so
+     *     a direct executor proposes the command immediately.
+     * @return completed on {@code executor}, in one task with adjacent commands from the same
+     *     executor
+     * @throws Error such as a stack overflow in the caller. The command is then not proposed.
      */
-    CompletableFuture<ApplyResult> add(RaftCommand.ClientCommand entry, Executor soon) {
+    CompletableFuture<ApplyResult> add(RaftCommand.ClientCommand command, Executor executor) {
         CompletableFuture<ApplyResult> outcome = new CompletableFuture<>();
-        Waiting added = new Waiting(entry, soon, outcome);
-        waiting.add(added);
-        if (!woken.get() && woken.compareAndSet(false, true)) {
+        QueuedCommand added = new QueuedCommand(command, executor, outcome);
+        queue.add(added);
+        if (!drainScheduled.get() && drainScheduled.compareAndSet(false, true)) {
             try {
-                run(soon, this::drain);
+                run(executor, this::drain);
             } catch (Error e) {
-                woken.set(false); // the next one sees to those who have come meanwhile
-                if (takeBack(added)) {
+                // The next add() drains commands that were queued meanwhile.
+                drainScheduled.set(false);
+                if (tryRemove(added)) {
                     throw e;
                 }
             }
@@ -79,139 +86,146 @@ final class ProposalBatcher {
         return outcome;
     }
 
-    private static void run(Executor where, Runnable task) {
+    private static void run(Executor executor, Runnable task) {
         try {
-            where.execute(task);
+            executor.execute(task);
         } catch (RejectedExecutionException closed) {
             task.run();
         }
     }
 
     private void drain() {
-        woken.set(false); // before looking: who comes later wakes again
-        while (!waiting.isEmpty() && inStore.tryAcquire(this)) {
+        drainScheduled.set(false); // before polling, so that a later add() schedules another drain
+        while (!queue.isEmpty() && limiter.tryAcquire(this)) {
             propose();
         }
-        if (needsTurn() && turnComes.compareAndSet(false, true)) {
+        if (needsDeferredDrain() && deferredDrainScheduled.compareAndSet(false, true)) {
             try {
-                inStore.schedule(this::takeTurn);
+                limiter.schedule(this::deferredDrain);
             } catch (Error e) {
-                turnComes.set(false);
+                deferredDrainScheduled.set(false);
                 throw e;
             }
         }
     }
 
-    /** Whether something waits, and is not left to the end of an entry of the region. */
-    private boolean needsTurn() {
-        return !waiting.isEmpty() && (underWay.get() == 0 || inStore.hasCapacity());
+    /**
+     * Returns whether commands are queued that should not wait for an in-flight entry to complete.
+     */
+    private boolean needsDeferredDrain() {
+        return !queue.isEmpty() && (inFlight.get() == 0 || limiter.hasCapacity());
     }
 
-    private void takeTurn() {
-        turnComes.set(false); // before looking, as above
-        while (needsTurn()) {
-            inStore.acquire(this);
+    private void deferredDrain() {
+        deferredDrainScheduled.set(false); // before polling, as in drain()
+        while (needsDeferredDrain()) {
+            limiter.acquire(this);
             propose();
         }
     }
 
-    private void end() {
-        underWay.decrementAndGet();
-        inStore.release();
+    private void releaseSlot() {
+        inFlight.decrementAndGet();
+        limiter.release();
     }
 
-    /** Whether it was not proposed yet, and is not any more. */
-    private synchronized boolean takeBack(Waiting added) {
-        return waiting.remove(added);
+    /** Removes a queued command. Returns false if it has already been proposed. */
+    private synchronized boolean tryRemove(QueuedCommand added) {
+        return queue.remove(added);
     }
 
-    /** Takes what comes next, or nothing if it throws. */
-    private synchronized List<Waiting> together() {
-        List<Waiting> together = new ArrayList<>();
+    /** Dequeues the next batch. Dequeues nothing if it throws. */
+    private synchronized List<QueuedCommand> takeBatch() {
+        List<QueuedCommand> batch = new ArrayList<>();
         int bytes = 0;
-        for (Waiting next : waiting) {
-            bytes += RaftCommandCodec.sizeOf(next.entry());
-            if (!together.isEmpty() && (together.size() == MAX_PARTS || bytes > MAX_BYTES)) {
+        for (QueuedCommand next : queue) {
+            bytes += RaftCommandCodec.sizeOf(next.command());
+            if (!batch.isEmpty() && (batch.size() == MAX_COMMANDS || bytes > MAX_BYTES)) {
                 break;
             }
-            together.add(next);
+            batch.add(next);
         }
-        for (int i = 0; i < together.size(); i++) {
-            waiting.remove();
+        for (int i = 0; i < batch.size(); i++) {
+            queue.remove();
         }
-        return together;
+        return batch;
     }
 
-    /** Of an entry that counts in the store. */
+    /** Proposes one batch. The caller must have acquired a slot from the limiter. */
     private void propose() {
-        underWay.incrementAndGet();
-        List<Waiting> together;
+        inFlight.incrementAndGet();
+        List<QueuedCommand> batch;
         try {
-            together = together();
+            batch = takeBatch();
         } catch (Error e) {
-            end();
+            releaseSlot();
             throw e;
         }
-        if (together.isEmpty()) { // someone else was faster
-            end();
+        if (batch.isEmpty()) { // another thread took the commands
+            releaseSlot();
             return;
         }
         try {
-            CompletableFuture<ApplyResult> outcome = proposed(together);
-            boolean atOnce = outcome.isDone(); // refused; who drains goes on by itself
+            CompletableFuture<ApplyResult> outcome = submit(batch);
+            // After an immediate rejection, the caller's loop continues to drain.
+            boolean completedImmediately = outcome.isDone();
             outcome.whenComplete((applied, failure) -> {
-                end();
+                releaseSlot();
                 try {
-                    if (!atOnce) {
-                        drain(); // first: who waits for an answer has others to wait for the disk
+                    if (!completedImmediately) {
+                        // First, so that the next batch's disk write overlaps with the responses.
+                        drain();
                     }
                 } finally {
-                    endAll(together, applied, failure);
+                    completeAll(batch, applied, failure);
                 }
             });
-        } catch (Error e) { // before there was anybody to tell
-            end();
-            endAll(together, null, e);
+        } catch (Error e) { // the callback was not registered
+            releaseSlot();
+            completeAll(batch, null, e);
         }
     }
 
-    /** What is thrown, for want of memory say, fails these writes and holds up no others. */
-    private CompletableFuture<ApplyResult> proposed(List<Waiting> together) {
+    /** An error, such as running out of memory, fails only this batch. */
+    private CompletableFuture<ApplyResult> submit(List<QueuedCommand> batch) {
         try {
             return group.apply(
-                    together.size() == 1
-                            ? together.get(0).entry()
+                    batch.size() == 1
+                            ? batch.get(0).command()
                             : new RaftCommand.Batch(
-                                    together.stream().map(Waiting::entry).toList()));
+                                    batch.stream().map(QueuedCommand::command).toList()));
         } catch (RuntimeException | Error e) {
             return CompletableFuture.failedFuture(e);
         }
     }
 
-    /** Those that came from one place are told there together, so that their answers leave so. */
-    private static void endAll(
-            List<Waiting> together, @Nullable ApplyResult applied, @Nullable Throwable failure) {
+    /**
+     * Completes adjacent commands from one executor in one task, so that their responses are
+     * batched.
+     */
+    private static void completeAll(
+            List<QueuedCommand> batch, @Nullable ApplyResult applied, @Nullable Throwable failure) {
         int next;
-        for (int i = 0; i < together.size(); i = next) {
-            Executor from = together.get(i).from();
+        for (int i = 0; i < batch.size(); i = next) {
+            Executor origin = batch.get(i).origin();
             next = i + 1;
-            while (next < together.size() && together.get(next).from() == from) {
+            while (next < batch.size() && batch.get(next).origin() == origin) {
                 next++;
             }
             int first = i;
             int end = next;
-            run(from, () -> end(together, first, end, applied, failure));
+            run(origin, () -> completeRange(batch, first, end, applied, failure));
         }
     }
 
-    private static void end(
-            List<Waiting> together,
+    private static void completeRange(
+            List<QueuedCommand> batch,
             int first,
             int end,
             @Nullable ApplyResult applied,
             @Nullable Throwable failure) {
         for (int i = first; i < end; i++) {
-            CompletableFuture<ApplyResult> outcome = together.get(i).outcome();
+            CompletableFuture<ApplyResult> outcome = batch.get(i).outcome();
             if (failure != null) {
                 outcome.completeExceptionally(failure);
             } else {

@@ -5,87 +5,89 @@ import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The entries of clients that are under way in a store, whichever regions they are of. Thread-safe.
+ * Limits the in-flight log entries of client commands across all regions of a store. Thread-safe.
  *
- * <p>A region that has the store to itself proposes at once. Where several are written to, all do
- * so in turns, also in a store that is idle: else the first of a message's regions would have the
- * disk for its few writes alone, and all others would wait for that sync before theirs.
+ * <p>A region that is the store's sole writer proposes immediately. When several regions are
+ * receiving writes, all proposals go through a batching executor, even if the store is idle.
+ * Otherwise the first region in a message would get a disk sync to itself, and the other regions
+ * would have to wait for it.
  */
 final class ProposalLimiter {
     /**
-     * While one is gathered, others are on their way to the disks and being applied: so many keep a
-     * store busy, and more would only be smaller.
+     * Enough to pipeline batching, disk writes and apply. A higher limit would only make batches
+     * smaller.
      */
-    private static final int MOST = 4;
+    private static final int MAX_IN_FLIGHT = 4;
 
-    /** Entries of one region in a row, after which it is taken for the only one in use. */
+    /** The number of consecutive entries after which a region is considered the sole writer. */
     static final int SOLE_WRITER_THRESHOLD = 8;
 
-    private final Executor turns;
+    private final Executor executor;
 
     @GuardedBy("this")
     private int inFlight;
 
     @GuardedBy("this")
-    private int waitingTurns;
+    private int deferredCount;
 
-    /** Whose the last entry was; null: there was none. */
+    /** The region that proposed the last entry, or null if there was none. */
     @GuardedBy("this")
     private @Nullable ProposalBatcher latest;
 
-    /** How many more it has to propose until it has the store to itself. */
+    /** The number of further entries after which {@link #latest} is the sole writer. */
     @GuardedBy("this")
-    private int untilAlone;
+    private int untilSoleWriter;
 
     /**
-     * @param turns runs, soon, what regions propose that share the store; what comes together is
-     *     best run together
+     * Creates a limiter.
+     *
+     * @param executor runs deferred proposals promptly, preferably in batches
      */
-    ProposalLimiter(Executor turns) {
-        this.turns = turns;
+    ProposalLimiter(Executor executor) {
+        this.executor = executor;
     }
 
     /**
-     * Whether a region may have one more under way at once: it has the store to itself, which has
-     * time for it, and none waits for its turn. Then it counts.
+     * Acquires a slot if the region is the sole writer, the store is below its limit and no
+     * deferred proposal is waiting.
      */
     synchronized boolean tryAcquire(ProposalBatcher region) {
-        boolean isAlone = latest == null || (latest == region && untilAlone == 0);
-        if (!isAlone || !hasCapacity() || waitingTurns > 0) {
+        boolean isSoleWriter = latest == null || (latest == region && untilSoleWriter == 0);
+        if (!isSoleWriter || !hasCapacity() || deferredCount > 0) {
             return false;
         }
         acquire(region);
         return true;
     }
 
-    /** Whether a region that has one under way may have another. */
+    /** Returns whether a region that already has an entry in flight may propose another. */
     synchronized boolean hasCapacity() {
-        return inFlight < MOST;
+        return inFlight < MAX_IN_FLIGHT;
     }
 
     /**
-     * Lets a region propose that may not at once. It waits for a thread, which may have to write
-     * and sync entries of others first, but needs none of them committed.
+     * Defers a proposal that cannot run immediately. It waits for a thread, which may first write
+     * and sync other regions' entries, but it never waits for them to commit.
      *
-     * @param proposing calls {@link #acquire} for an entry
+     * @param proposal calls {@link #acquire} for each entry
      */
-    void schedule(Runnable proposing) {
-        addWaitingTurns(1);
-        turns.execute(() -> {
-            addWaitingTurns(-1);
-            proposing.run();
+    void schedule(Runnable proposal) {
+        addDeferred(1);
+        executor.execute(() -> {
+            addDeferred(-1);
+            proposal.run();
         });
     }
 
-    private synchronized void addWaitingTurns(int more) {
-        waitingTurns += more;
+    private synchronized void addDeferred(int delta) {
+        deferredCount += delta;
     }
 
     synchronized void acquire(ProposalBatcher region) {
         if (latest != null && latest != region) {
-            untilAlone = SOLE_WRITER_THRESHOLD;
+            untilSoleWriter = SOLE_WRITER_THRESHOLD;
         }
-        untilAlone = Math.max(0, untilAlone - 1);
+        untilSoleWriter = Math.max(0, untilSoleWriter - 1);
         latest = region;
         inFlight++;
     }

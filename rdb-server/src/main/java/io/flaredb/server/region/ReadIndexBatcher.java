@@ -6,66 +6,69 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Asks the group once for all reads that wait: while one question is under way the reads that come
- * gather for the next. A read never joins a question that was asked before it came, whose answer
- * may be older than the read. Thread-safe.
+ * Shares one ReadIndex request among concurrent reads. Reads that arrive while a request is in
+ * flight are batched for the next one. A read never joins an earlier request, whose index could be
+ * stale. Thread-safe.
  */
 final class ReadIndexBatcher {
-    private final Supplier<CompletableFuture<Long>> question;
+    private final Supplier<CompletableFuture<Long>> readIndex;
 
     @GuardedBy("this")
-    private boolean asking;
+    private boolean inFlight;
 
     @GuardedBy("this")
-    private @Nullable CompletableFuture<Long> gathering; // null: nobody waits for the next round
+    private @Nullable CompletableFuture<Long> nextBatch; // null if no read is waiting
 
     /**
-     * @param question never throws
+     * Creates a batcher.
+     *
+     * @param readIndex sends a ReadIndex request; must not throw
      */
-    ReadIndexBatcher(Supplier<CompletableFuture<Long>> question) {
-        this.question = question;
+    ReadIndexBatcher(Supplier<CompletableFuture<Long>> readIndex) {
+        this.readIndex = readIndex;
     }
 
-    /** The answer to a question that is asked now or later; shared with others. */
+    /** Returns the result of a request that is sent now or later. The future is shared. */
     CompletableFuture<Long> join() {
-        CompletableFuture<Long> round;
+        CompletableFuture<Long> batch;
         synchronized (this) {
-            if (asking) {
-                round = gathering;
-                if (round == null) {
-                    round = new CompletableFuture<>();
-                    gathering = round;
+            if (inFlight) {
+                batch = nextBatch;
+                if (batch == null) {
+                    batch = new CompletableFuture<>();
+                    nextBatch = batch;
                 }
-                return round;
+                return batch;
             }
-            asking = true;
-            round = new CompletableFuture<>();
+            inFlight = true;
+            batch = new CompletableFuture<>();
         }
-        ask(round);
-        return round;
+        send(batch);
+        return batch;
     }
 
-    private void ask(CompletableFuture<Long> round) {
-        question.get()
+    private void send(CompletableFuture<Long> batch) {
+        readIndex
+                .get()
                 .whenComplete((index, failure) -> {
-                    askForGathered(); // first: it is under way while these here read
+                    sendNextBatch(); // first, so that the next request overlaps with these reads
                     if (failure == null) {
-                        round.complete(index);
+                        batch.complete(index);
                     } else {
-                        round.completeExceptionally(failure);
+                        batch.completeExceptionally(failure);
                     }
                 });
     }
 
-    private void askForGathered() {
+    private void sendNextBatch() {
         CompletableFuture<Long> next;
         synchronized (this) {
-            next = gathering;
-            gathering = null;
-            asking = next != null;
+            next = nextBatch;
+            nextBatch = null;
+            inFlight = next != null;
         }
         if (next != null) {
-            ask(next);
+            send(next);
         }
     }
 }

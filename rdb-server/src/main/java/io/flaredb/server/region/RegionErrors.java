@@ -20,9 +20,9 @@ import java.time.Duration;
 import java.util.concurrent.CompletionException;
 import org.jspecify.annotations.Nullable;
 
-/** The reasons for which a store turns a request away, each as an exception to throw. */
+/** Creates the {@link RegionException}s with which a store rejects requests. */
 public final class RegionErrors {
-    private static final Duration USUAL_BACKOFF = Duration.ofMillis(20);
+    private static final Duration DEFAULT_BACKOFF = Duration.ofMillis(20);
 
     private RegionErrors() {}
 
@@ -34,13 +34,13 @@ public final class RegionErrors {
     }
 
     /**
-     * This replica does not lead its region.
+     * This replica is not the region's leader.
      *
-     * @param leader as far as is known here; null: unknown
+     * @param leader the last known leader, or null
      */
     public static RegionException notLeader(RegionPeer region, @Nullable RaftPeer leader) {
         NotLeader.Builder error = NotLeader.newBuilder().setRegionId(region.id().value());
-        // This one may have lost the lead a moment ago and not know yet who has it.
+        // This replica may have just stepped down and still name itself as the leader.
         if (leader != null && !leader.equals(PeerRegistry.raftPeer(region.self()))) {
             error.setLeader(
                     io.flaredb.proto.meta.Peer.newBuilder()
@@ -50,7 +50,7 @@ public final class RegionErrors {
         return new RegionException(RegionError.newBuilder().setNotLeader(error).build());
     }
 
-    /** What a failure of the region's group means for who asked. */
+    /** Maps a Raft failure to the exception that the caller receives. */
     static RuntimeException of(RegionPeer region, Throwable failure) {
         Throwable cause =
                 failure instanceof CompletionException && failure.getCause() != null
@@ -58,7 +58,8 @@ public final class RegionErrors {
                         : failure;
         return switch (cause) {
             case NotLeaderException e -> notLeader(region, e.leader().orElse(null));
-            // The replica has failed, is stopping, or is not whole yet: ask another.
+            // The replica has failed, is stopping or is incomplete, so the client should try
+            // another.
             case ClosedException _ -> notLeader(region, null);
             case GroupBusyException _ -> serverIsBusy();
             case RuntimeException e -> e;
@@ -83,9 +84,9 @@ public final class RegionErrors {
     }
 
     /**
-     * The request is meant for another cluster.
+     * The request is addressed to another cluster.
      *
-     * @param clusterId the store's own
+     * @param clusterId the store's cluster ID
      */
     public static RegionException clusterMismatch(long clusterId) {
         return new RegionException(
@@ -94,15 +95,15 @@ public final class RegionErrors {
                         .build());
     }
 
-    /** For what may take requests again within some milliseconds. */
+    /** The store is briefly overloaded, and suggests the default backoff. */
     public static RegionException serverIsBusy() {
-        return serverIsBusy(USUAL_BACKOFF);
+        return serverIsBusy(DEFAULT_BACKOFF);
     }
 
     /**
-     * The store has too much to do to take the request.
+     * The store is overloaded.
      *
-     * @param backoff wait at least this long before sending again
+     * @param backoff the minimum delay before a retry
      */
     public static RegionException serverIsBusy(Duration backoff) {
         return new RegionException(
@@ -112,23 +113,23 @@ public final class RegionErrors {
     }
 
     /**
-     * The region no longer knows whether it has carried out this write.
+     * The write's session has expired, so the region cannot deduplicate it.
      *
-     * @param rememberedFromMillis a session that begins then is not taken for a forgotten one
+     * @param minSessionStartMillis the earliest start that the region accepts for a new session
      */
-    public static RegionException sessionExpired(long rememberedFromMillis) {
+    public static RegionException sessionExpired(long minSessionStartMillis) {
         return new RegionException(
                 RegionError.newBuilder()
                         .setSessionExpired(
                                 SessionExpired.newBuilder()
-                                        .setMinSessionStartMs(rememberedFromMillis))
+                                        .setMinSessionStartMs(minSessionStartMillis))
                         .build());
     }
 
     /**
-     * The store takes no writes for now.
+     * The store temporarily cannot accept writes.
      *
-     * @param reason for a person
+     * @param reason a human-readable explanation
      */
     public static RegionException storeNotWritable(String reason) {
         return new RegionException(

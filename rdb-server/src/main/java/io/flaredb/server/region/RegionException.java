@@ -2,15 +2,17 @@ package io.flaredb.server.region;
 
 import io.flaredb.proto.kv.RegionError;
 
-/** A request was surely not carried out; {@link #error()} says why, as it travels on the wire. */
+/**
+ * Indicates that a request was rejected without effect. {@link #error()} is the region error to
+ * return to the client.
+ */
 public final class RegionException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
     private final RegionError error;
 
     public RegionException(RegionError error) {
-        // No stack trace: an expected answer, raised thousands of times a second when a store is
-        // busy.
+        // No stack trace: a busy store throws this thousands of times per second.
         super(error.getKindCase().name(), null, false, false);
         this.error = error;
     }

@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * This store's replica of a region. Thread-safe.
  *
- * <p>Its range and its own peer never change; its descriptor follows the region's log.
+ * <p>Its key range and peer ID are fixed. Its descriptor is updated through the region's log.
  */
 public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private static final Duration INSTALLING_BACKOFF = Duration.ofMillis(500);
@@ -49,44 +49,46 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private final ChecksumResults checksums = new ChecksumResults();
     private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
     private final AtomicBoolean changing = new AtomicBoolean();
-    private final PendingProposals accepted = new PendingProposals(this);
-    private final AtomicInteger beginnings = new AtomicInteger();
+    private final PendingProposals pendingProposals = new PendingProposals(this);
+    private final AtomicInteger initialTransfers = new AtomicInteger();
     private final AtomicLong snapshotInstallCount = new AtomicLong();
     private final ProposalBatcher proposals;
-    private final ReadIndexBatcher readIndexRounds =
-            new ReadIndexBatcher(() -> askForReadIndex(Consistency.READ_INDEX));
-    private final ReadIndexBatcher leaseRounds =
-            new ReadIndexBatcher(() -> askForReadIndex(Consistency.LEASE));
+    private final ReadIndexBatcher readIndexBatcher =
+            new ReadIndexBatcher(() -> requestReadIndex(Consistency.READ_INDEX));
+    private final ReadIndexBatcher leaseReadBatcher =
+            new ReadIndexBatcher(() -> requestReadIndex(Consistency.LEASE));
     private volatile Region descriptor;
-    private volatile boolean assumed; // that its own peer is a member, ahead of the descriptor
-    private volatile boolean removed; // its records are gone, or about to go
+    private volatile boolean membershipAssumed; // see isMembershipAssumed()
+    private volatile boolean removed; // the data is deleted or about to be
     private volatile Runnable onRemoved = () -> {};
-    private volatile Region elsewhere = Region.getDefaultInstance();
-    private volatile @Nullable RaftGroup<ApplyResult> group; // null: not started yet
+    private volatile Region pdDescriptor = Region.getDefaultInstance();
+    private volatile @Nullable RaftGroup<ApplyResult> group; // null until started
 
-    private record Waiter(Predicate<Region> until, CompletableFuture<Region> done) {}
+    private record Waiter(Predicate<Region> condition, CompletableFuture<Region> done) {}
 
     /**
-     * @param descriptor its epoch and peers may be behind those of other replicas
+     * Creates a replica without starting it.
+     *
+     * @param descriptor may be older than the descriptors of other replicas
      * @param self the peer on this store
-     * @param inStore see {@link ProposalBatcher}
+     * @param limiter shared by all regions of the store
      */
-    RegionPeer(StorageEngine engine, Region descriptor, Peer self, ProposalLimiter inStore) {
+    RegionPeer(StorageEngine engine, Region descriptor, Peer self, ProposalLimiter limiter) {
         this.engine = engine;
         this.descriptor = descriptor;
         this.id = new RegionId(descriptor.getId());
         this.range = rangeOf(descriptor);
         this.self = self;
         this.stateMachine = new KvStateMachine(engine.replicas(), id, range, null);
-        this.proposals = new ProposalBatcher(this::proposeToGroup, inStore);
+        this.proposals = new ProposalBatcher(this::proposeToGroup, limiter);
     }
 
-    /** The keys of a region. */
+    /** Returns the key range of a region. */
     public static KeyRange rangeOf(Region region) {
         return new KeyRange(bytes(region.getStartKey()), bytes(region.getEndKey()));
     }
 
-    /** The peer of a region on a store; null: it has none there. */
+    /** Returns a region's peer on a store, or null if there is none. */
     public static @Nullable Peer peerOn(Region region, long storeId) {
         for (Peer peer : region.getPeersList()) {
             if (peer.getStoreId() == storeId) {
@@ -97,16 +99,16 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     /**
-     * A descriptor as the engine keeps it.
+     * Parses a stored descriptor.
      *
-     * @throws DataCorruptionException if it is none
+     * @throws DataCorruptionException if it is corrupt
      */
     public static Region parse(RegionId id, byte[] descriptor) {
         try {
             return Region.parseFrom(descriptor);
         } catch (InvalidProtocolBufferException e) {
             throw new DataCorruptionException(
-                    "descriptor of region " + id.value() + " is unreadable", e);
+                    "descriptor of region " + id.value() + " is corrupt", e);
         }
     }
 
@@ -127,17 +129,17 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         return descriptor;
     }
 
-    /** The peer on this store. */
+    /** Returns the peer on this store. */
     public Peer self() {
         return self;
     }
 
-    /** The checksums this replica was asked for. */
+    /** Returns the results of this replica's recent consistency checks. */
     public ChecksumResults checksums() {
         return checksums;
     }
 
-    /** What this replica knows about its group. */
+    /** Returns this replica's view of its Raft group. */
     public GroupState state() {
         RaftGroup<ApplyResult> running = group;
         return running == null
@@ -145,34 +147,34 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
                 : running.state();
     }
 
-    /** Whether this replica takes writes and linearizable reads. */
+    /** Returns whether this replica is the leader, which serves writes and linearizable reads. */
     public boolean isLeader() {
         return state().role() == GroupState.Role.LEADER;
     }
 
     /**
-     * Proposes an entry for the region's log; never blocks.
+     * Proposes a log entry. Never blocks.
      *
-     * @return fails with a {@link RegionException} if it surely had no effect, or with {@link
+     * @return fails with a {@link RegionException} if the entry had no effect, or with {@link
      *     io.flaredb.raft.RaftOutcomeUnknownException}
      */
     public CompletableFuture<ApplyResult> propose(RaftCommand entry) {
-        return accepted.add(() -> proposeToGroup(entry), () -> {}, applied -> applied);
+        return pendingProposals.add(() -> proposeToGroup(entry), () -> {}, applied -> applied);
     }
 
     /**
-     * {@link #propose(RaftCommand)} of a client's entry, together with others that come meanwhile.
+     * Like {@link #propose(RaftCommand)}, but batches a client command with concurrent ones.
      *
-     * @param soon runs tasks when what came together has been seen; may run them at once
-     * @param whenEnded run in any case, before the result is told
-     * @param result what an outcome means; may throw
+     * @param executor runs the proposal; commands that are queued before it runs share a log entry
+     * @param onComplete always runs, before the returned future completes
+     * @param toResult converts the apply result; an exception fails the future
      */
     public <R> CompletableFuture<R> propose(
             RaftCommand.ClientCommand entry,
-            Executor soon,
-            Runnable whenEnded,
-            Function<ApplyResult, R> result) {
-        return accepted.add(() -> proposals.add(entry, soon), whenEnded, result);
+            Executor executor,
+            Runnable onComplete,
+            Function<ApplyResult, R> toResult) {
+        return pendingProposals.add(() -> proposals.add(entry, executor), onComplete, toResult);
     }
 
     private CompletableFuture<ApplyResult> proposeToGroup(RaftCommand entry) {
@@ -183,10 +185,10 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     /**
-     * Waits until this replica has applied what was committed when this was called. Leader only.
-     * Who comes while others wait shares the question to the group with whoever else does.
+     * Returns a future that completes when this leader has applied all entries that were committed
+     * before the call. Concurrent callers share one ReadIndex request and its future.
      *
-     * @return fails with a {@link RegionException}; shared with others
+     * @return fails with a {@link RegionException}
      */
     public CompletableFuture<Long> readIndex(Consistency consistency) {
         RaftGroup<ApplyResult> running = group;
@@ -194,22 +196,22 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             return CompletableFuture.completedFuture(engine.appliedIndex(id));
         }
         return switch (consistency) {
-            case READ_INDEX -> readIndexRounds.join();
-            case LEASE -> leaseRounds.join();
+            case READ_INDEX -> readIndexBatcher.join();
+            case LEASE -> leaseReadBatcher.join();
         };
     }
 
     /**
-     * Waits until this replica, whether or not it leads, has applied what was committed when this
-     * was called.
+     * Returns a future that completes when this replica, leader or follower, has applied all
+     * entries that were committed before the call.
      *
-     * @return fails if it does not come to that within some seconds, or nobody leads
+     * @return fails if there is no leader, or after a few seconds
      */
     public CompletableFuture<Long> awaitCatchUp() {
         return group().readIndex(Consistency.READ_INDEX);
     }
 
-    private CompletableFuture<Long> askForReadIndex(Consistency consistency) {
+    private CompletableFuture<Long> requestReadIndex(Consistency consistency) {
         RaftGroup<ApplyResult> running = group;
         GroupState state = state();
         if (running == null || state.role() != GroupState.Role.LEADER) {
@@ -220,7 +222,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
                         failure -> CompletableFuture.failedFuture(RegionErrors.of(this, failure)));
     }
 
-    /** The running group. */
+    /** Returns the Raft group, or throws NotLeader if it has not started. */
     RaftGroup<ApplyResult> group() {
         RaftGroup<ApplyResult> running = group;
         if (running == null) {
@@ -229,24 +231,26 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         return running;
     }
 
-    /** The group's voters as of the last change that is known to be committed; may be none. */
+    /** Returns the voters of the last configuration known to be committed. May be empty. */
     List<io.flaredb.raft.RaftPeer> committedVoters() {
         RaftGroup<ApplyResult> running = group;
         return running == null ? List.of() : running.members().voters();
     }
 
     /**
-     * @param whenRemoved told when the log says that this peer is a member no more
+     * Attaches the started Raft group.
+     *
+     * @param whenRemoved called when the log removes this peer from the region
      */
     void onStarted(RaftGroup<ApplyResult> running, Runnable whenRemoved) {
         onRemoved = whenRemoved;
         group = running;
-        if (!descriptor.getPeersList().contains(self)) { // its log has said so in the meantime
+        if (!descriptor.getPeersList().contains(self)) { // removed while the group was starting
             whenRemoved.run();
         }
     }
 
-    /** Ends the replica before its records are removed; waits for its group. */
+    /** Stops the replica and waits for its group to close. Call it before deleting the data. */
     void remove() {
         removed = true;
         RaftGroup<ApplyResult> running = group;
@@ -256,24 +260,25 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     /**
-     * Takes no more proposals for the time being, so that leadership can change while none is under
-     * way: their fate would be unknown. Waits for those that were accepted, as long as {@code
-     * limit} at most. To be followed by {@link #resumeProposals}.
+     * Rejects new proposals and waits up to {@code timeout} for those in flight, whose outcome a
+     * leadership transfer would make unknown. Must be followed by {@link #resumeProposals}.
      */
-    void pauseProposals(Duration limit) {
-        accepted.pause(limit);
+    void pauseProposals(Duration timeout) {
+        pendingProposals.pause(timeout);
     }
 
     void resumeProposals() {
-        accepted.resume();
+        pendingProposals.resume();
     }
 
-    /** How often the leader of the new region has tried to let another one begin, with this. */
+    /**
+     * Counts an attempt to transfer a new region to its preferred leader, and returns the total.
+     */
     int countInitialTransfer() {
-        return beginnings.incrementAndGet();
+        return initialTransfers.incrementAndGet();
     }
 
-    /** Begins a change of members, of which there is one at a time; false: one is under way. */
+    /** Begins a configuration change or transfer. Returns false if one is already in progress. */
     boolean tryBeginChange() {
         return changing.compareAndSet(false, true);
     }
@@ -282,41 +287,45 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         changing.set(false);
     }
 
-    /** The first descriptor from now on that fulfils a condition; who gives up cancels it. */
-    CompletableFuture<Region> awaitDescriptor(Predicate<Region> until) {
-        Waiter waiter = new Waiter(until, new CompletableFuture<>());
+    /**
+     * Returns the first descriptor, current or future, that matches. Cancel the future to stop
+     * waiting.
+     */
+    CompletableFuture<Region> awaitDescriptor(Predicate<Region> condition) {
+        Waiter waiter = new Waiter(condition, new CompletableFuture<>());
         waiters.add(waiter);
-        waiter.done().whenComplete((now, failure) -> waiters.remove(waiter));
-        tellWaiters();
+        waiter.done().whenComplete((current, failure) -> waiters.remove(waiter));
+        notifyWaiters();
         return waiter.done();
     }
 
     /**
-     * Refuses to read from a replica that is new and has not caught up with its becoming a member:
-     * what it has is none of the region's records, or those of long ago.
+     * Rejects reads from a new replica that has not yet applied the entry that made it a member.
+     * Its data would be missing or arbitrarily old.
      *
      * @throws RegionException RegionNotFound
      */
     public void checkIsMember() {
-        if (assumed || engine.replicas().log(id).lastIndex() == 0) {
+        if (membershipAssumed || engine.replicas().log(id).lastIndex() == 0) {
             throw RegionErrors.regionNotFound(id.value());
         }
     }
 
-    /** How often the replica's records were replaced as a whole. To be taken before a read. */
+    /** Returns the number of installed snapshots. Sample it before a read. */
     public long snapshotInstallCount() {
         return snapshotInstallCount.get();
     }
 
     /**
-     * Refuses the answer of a read if records may have been missing from it: they were being
-     * replaced or removed. To be called after the read.
+     * Rejects the result of a read that overlapped with a snapshot install or the replica's
+     * removal, because it may be incomplete. Call it after the read.
      *
-     * @param before {@link #snapshotInstallCount} then
-     * @throws RegionException RegionNotFound, ServerIsBusy
+     * @param before the value of {@link #snapshotInstallCount} before the read
+     * @throws RegionException RegionNotFound or ServerIsBusy
      */
     public void checkDataUnchanged(long before) {
-        boolean installing = engine.replicas().isInstalling(id); // first: it ends by being counted
+        // Read this first: an install increments the count before it clears this flag.
+        boolean installing = engine.replicas().isInstalling(id);
         if (removed) {
             throw RegionErrors.regionNotFound(id.value());
         }
@@ -326,19 +335,19 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     /**
-     * To be called of a new peer, whom the leader's descriptor does not name yet, and of one whose
-     * descriptor is not the one that others know by its epoch.
+     * Marks the membership as assumed. This applies to a new peer that the leader's descriptor does
+     * not list yet, and to a peer whose descriptor differs from PD's at the same epoch.
      */
     public void assumeMembership() {
-        assumed = true;
+        membershipAssumed = true;
     }
 
     /**
-     * Whether the descriptor names this peer without anybody having described the region so. Not
-     * remembered over a restart.
+     * Returns whether the local descriptor lists this peer although no committed descriptor does.
+     * The flag is not persisted.
      */
     boolean isMembershipAssumed() {
-        return assumed;
+        return membershipAssumed;
     }
 
     @Override
@@ -346,68 +355,66 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         return descriptor;
     }
 
-    /**
-     * Of the descriptor, and of a newer one that others have: the former members may all be gone.
-     */
+    /** Includes the peers in PD's newer descriptor, because all former members may be gone. */
     @Override
     public List<io.flaredb.raft.RaftPeer> peers() {
-        return Stream.of(descriptor, elsewhere)
+        return Stream.of(descriptor, pdDescriptor)
                 .flatMap(region -> region.getPeersList().stream())
                 .distinct()
                 .map(PeerRegistry::raftPeer)
                 .toList();
     }
 
-    /** Takes note of a newer descriptor that has not come here by way of the log. */
+    /** Records a newer descriptor that came from PD instead of the log. */
     public void setPdDescriptor(Region newer) {
-        elsewhere = newer;
+        pdDescriptor = newer;
     }
 
     @Override
     public void applyDescriptor(Region next) {
-        RegionEpoch now = descriptor.getEpoch();
-        RegionEpoch then = next.getEpoch();
-        if (then.getConfVersion() != now.getConfVersion() + 1
-                || then.getVersion() != now.getVersion()) {
+        RegionEpoch current = descriptor.getEpoch();
+        RegionEpoch nextEpoch = next.getEpoch();
+        if (nextEpoch.getConfVersion() != current.getConfVersion() + 1
+                || nextEpoch.getVersion() != current.getVersion()) {
             return;
         }
-        assumed = false;
-        become(next);
+        membershipAssumed = false;
+        persistDescriptor(next);
         if (!next.getPeersList().contains(self)) {
             onRemoved.run();
         }
     }
 
     @Override
-    public void installDescriptor(byte[] description) {
+    public void installDescriptor(byte[] encoded) {
         snapshotInstallCount.incrementAndGet();
-        Region next = parse(id, description);
+        Region next = parse(id, encoded);
         if (Long.compareUnsigned(
                         next.getEpoch().getConfVersion(), descriptor.getEpoch().getConfVersion())
                 > 0) {
-            // The entry that makes this peer a member may come after what was installed.
-            assumed = !next.getPeersList().contains(self);
-            become(assumed ? next.toBuilder().addPeers(self).build() : next);
+            // The entry that adds this peer may follow the snapshot.
+            membershipAssumed = !next.getPeersList().contains(self);
+            persistDescriptor(membershipAssumed ? next.toBuilder().addPeers(self).build() : next);
         }
     }
 
-    private void become(Region next) {
+    private void persistDescriptor(Region next) {
         engine.putRegion(id, next.toByteArray());
         descriptor = next;
-        tellWaiters();
+        notifyWaiters();
     }
 
-    private void tellWaiters() {
-        Region now = descriptor;
+    private void notifyWaiters() {
+        Region current = descriptor;
         for (Waiter waiter : new ArrayList<>(waiters)) {
-            if (waiter.until().test(now)) {
-                waiter.done().complete(now);
+            if (waiter.condition().test(current)) {
+                waiter.done().complete(current);
             }
         }
     }
 
     /**
-     * Refuses what only the leader may do.
+     * Checks that this replica is the leader.
      *
      * @throws RegionException NotLeader
      */
@@ -419,19 +426,19 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     }
 
     /**
-     * Refuses a request that was made under another version of the region.
+     * Checks that a request has the region's current epoch.
      *
      * @throws RegionException EpochNotMatch
      */
     public void checkEpoch(RegionEpoch epoch) {
-        Region now = descriptor;
-        if (!now.getEpoch().equals(epoch)) {
-            throw RegionErrors.epochNotMatch(now);
+        Region current = descriptor;
+        if (!current.getEpoch().equals(epoch)) {
+            throw RegionErrors.epochNotMatch(current);
         }
     }
 
     /**
-     * Refuses a key of another region.
+     * Checks that the region contains a key.
      *
      * @throws RegionException KeyNotInRegion
      */

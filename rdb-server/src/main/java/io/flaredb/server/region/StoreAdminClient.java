@@ -4,25 +4,25 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 
 /**
- * What a leader asks of the stores of other peers. Both methods may be repeated and block until
- * they are done.
+ * The calls with which a leader manages replicas on other stores. Both methods are idempotent and
+ * blocking.
  */
 public interface StoreAdminClient {
     /**
-     * Makes an empty replica on the peer's store.
+     * Creates an empty replica on the peer's store.
      *
-     * @param region as it is, without the peer
-     * @throws IllegalArgumentException if there is no such store
-     * @throws ChangeRejectedException if it does not answer or refuses
+     * @param region the current descriptor, which does not list the peer
+     * @throws IllegalArgumentException if the store does not exist
+     * @throws ChangeRejectedException if the store does not respond or rejects the request
      */
     void createReplica(Region region, Peer peer);
 
     /**
-     * Removes the replica of a peer that is a member no more.
+     * Destroys the replica of a peer that has been removed from the region.
      *
-     * @param region as it is, without the peer
-     * @throws IllegalArgumentException if there is no such store
-     * @throws ChangeRejectedException if it does not answer or refuses
+     * @param region the current descriptor, which does not list the peer
+     * @throws IllegalArgumentException if the store does not exist
+     * @throws ChangeRejectedException if the store does not respond or rejects the request
      */
     void destroyReplica(Region region, Peer peer);
 }

@@ -48,18 +48,18 @@ final class ReadHandler {
             return;
         }
         RegionPeer region;
-        long installations;
+        long snapshotInstalls;
         CompletableFuture<?> readIndex;
         try {
             region = router.leader(target);
             read.scope().checkWithin(region);
-            installations = region.snapshotInstallCount();
+            snapshotInstalls = region.snapshotInstallCount();
             readIndex = awaitReadIndex(region, read.retainedBytes());
         } catch (RuntimeException e) {
             request.fail(e);
             return;
         }
-        Supplier<R> fromStorage = () -> readIntact(region, installations, read);
+        Supplier<R> fromStorage = () -> readIntact(region, snapshotInstalls, read);
         if (readIndex.state() == Future.State.SUCCESS) {
             dispatch(fromStorage, read, request, mayBlock);
             return;
@@ -160,9 +160,9 @@ final class ReadHandler {
      * Reads from storage, and rejects the result if the replica was removed or replaced by a
      * snapshot in the meantime. That can happen while the read is queued.
      */
-    private static <R> R readIntact(RegionPeer region, long installations, Read<R> read) {
+    private static <R> R readIntact(RegionPeer region, long snapshotInstalls, Read<R> read) {
         R response = read.read().apply(region.range());
-        region.checkDataUnchanged(installations);
+        region.checkDataUnchanged(snapshotInstalls);
         return response;
     }
 }

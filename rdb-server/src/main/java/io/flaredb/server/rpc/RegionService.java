@@ -39,12 +39,12 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The store's service of regionpb.proto. Thread-safe. Its calls are rare and may take long: each
- * has a virtual thread.
+ * Serves the region administration RPCs of {@code regionpb.proto}. Calls are rare and may be slow,
+ * so each runs on its own virtual thread. Thread-safe.
  */
 public final class RegionService extends FlareRegionImplBase {
-    /** How long a call without a deadline waits for a check. */
-    private static final long CHECK_MINUTES = 10;
+    /** How long a call without a deadline waits for a checksum. */
+    private static final long DEFAULT_CHECK_TIMEOUT_MINUTES = 10;
 
     private final RegionRouter router;
     private final ConfChangeCoordinator confChanges;
@@ -102,7 +102,7 @@ public final class RegionService extends FlareRegionImplBase {
                 () -> {
                     RegionPeer region = router.leader(request.getContext());
                     long checkId = random.nextLong();
-                    begin(region, checkId);
+                    proposeCheck(region, checkId);
                     return ComputeHashResponse.newBuilder()
                             .setCheckId(checkId)
                             .setRegion(region.descriptor())
@@ -110,14 +110,13 @@ public final class RegionService extends FlareRegionImplBase {
                 });
     }
 
-    private static void begin(RegionPeer region, long checkId) {
+    private static void proposeCheck(RegionPeer region, long checkId) {
         try {
             region.propose(new RaftCommand.ComputeHash(checkId)).join();
         } catch (CompletionException e) {
-            if (e.getCause()
-                    instanceof RaftOutcomeUnknownException) { // a check that is lost costs none
+            if (e.getCause() instanceof RaftOutcomeUnknownException) { // losing a check is harmless
                 throw new ConsistencyCheckException(
-                        "the leader was lost before the check had begun");
+                        "leadership was lost before the consistency check started; retry the check");
             }
             throw e;
         }
@@ -125,7 +124,7 @@ public final class RegionService extends FlareRegionImplBase {
 
     @Override
     public void getHash(GetHashRequest request, StreamObserver<GetHashResponse> out) {
-        Deadline deadline = Context.current().getDeadline(); // of this thread alone
+        Deadline deadline = Context.current().getDeadline(); // thread-local
         run(
                 out,
                 error -> GetHashResponse.newBuilder().setRegionError(error).build(),
@@ -134,7 +133,7 @@ public final class RegionService extends FlareRegionImplBase {
                     if (request.hasPeer() && !request.getPeer().equals(region.self())) {
                         throw RegionErrors.regionNotFound(region.id().value());
                     }
-                    var result = awaitCheck(region, request.getCheckId(), deadline);
+                    var result = awaitChecksum(region, request.getCheckId(), deadline);
                     return GetHashResponse.newBuilder()
                             .setIndex(result.index())
                             .setChecksum(result.checksum().checksum())
@@ -144,18 +143,19 @@ public final class RegionService extends FlareRegionImplBase {
                 });
     }
 
-    /** A large region takes minutes: who asks knows best how long to wait. */
-    private static ChecksumResults.Result awaitCheck(
+    /** Waits until the caller's deadline, because a large region takes minutes. */
+    private static ChecksumResults.Result awaitChecksum(
             RegionPeer region, long checkId, @Nullable Deadline deadline) {
         long nanos =
                 deadline == null
-                        ? TimeUnit.MINUTES.toNanos(CHECK_MINUTES)
+                        ? TimeUnit.MINUTES.toNanos(DEFAULT_CHECK_TIMEOUT_MINUTES)
                         : deadline.timeRemaining(TimeUnit.NANOSECONDS);
         try {
             return region.checksums().get(checkId).get(nanos, TimeUnit.NANOSECONDS);
         } catch (TimeoutException e) {
             throw new ConsistencyCheckException(
-                    "the replica has not come to the check in time, or not to its end");
+                    "consistency check timed out: the replica has not applied the"
+                            + " check entry or has not finished its checksum");
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new ConsistencyCheckException("interrupted");
@@ -204,7 +204,7 @@ public final class RegionService extends FlareRegionImplBase {
             @Nullable Function<RegionError, R> errorResponse,
             Supplier<R> operation) {
         Thread.ofVirtual()
-                .name("region-change")
+                .name("region-admin")
                 .start(() -> complete(out, errorResponse, operation));
     }
 

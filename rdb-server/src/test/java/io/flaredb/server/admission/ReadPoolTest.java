@@ -16,7 +16,7 @@ class ReadPoolTest {
     private final AtomicInteger done = new AtomicInteger();
 
     @Test
-    void answersWhatItHasTakenBeforeItStops() {
+    void completesAcceptedReadsWhileDraining() {
         int reads = 1_000;
         for (int i = 0; i < reads; i++) {
             pool.submit(done::incrementAndGet);
@@ -30,7 +30,7 @@ class ReadPoolTest {
     }
 
     @Test
-    void waitsForNoReadLongerThanItIsTold() {
+    void dropsQueuedReadsAfterDrainTimeout() {
         CountDownLatch disk = new CountDownLatch(1);
         for (int i = 0; i < ReadLimits.DEFAULT.threads(); i++) {
             pool.submit(() -> awaitUninterruptibly(disk));
@@ -40,12 +40,12 @@ class ReadPoolTest {
         pool.drain(Duration.ofMillis(1));
 
         disk.countDown();
-        pool.close(); // waits for those that had begun
+        pool.close(); // waits for the running reads
         assertThat(done).hasValue(0);
     }
 
     @Test
-    void refusesMoreThanMayWait() {
+    void rejectsReadWhenMemoryBudgetIsExhausted() {
         CountDownLatch disk = new CountDownLatch(1);
         for (int i = 0; i < ReadLimits.DEFAULT.threads(); i++) {
             pool.submit(() -> awaitUninterruptibly(disk));

@@ -7,41 +7,41 @@ import org.junit.jupiter.api.Test;
 class RequestMemoryBudgetTest {
     private static final long MAX_BYTES = 64 << 20;
 
-    private final RequestMemoryBudget backlog = new RequestMemoryBudget(MAX_BYTES);
+    private final RequestMemoryBudget budget = new RequestMemoryBudget(MAX_BYTES);
 
     @Test
     void boundsTheNumberOfSmallWrites() {
         int writes = 0;
-        while (backlog.tryReserve(100)) {
+        while (budget.tryReserve(100)) {
             writes++;
         }
 
         assertThat(writes).isBetween(20_000, 40_000);
         for (int i = 0; i < writes; i++) {
-            assertThat(backlog.isEmpty()).isFalse();
-            backlog.release(100);
+            assertThat(budget.isEmpty()).isFalse();
+            budget.release(100);
         }
-        assertThat(backlog.isEmpty()).isTrue();
+        assertThat(budget.isEmpty()).isTrue();
     }
 
     @Test
-    void takesALargeWriteIfNothingElseWaits() {
-        assertThat(backlog.tryReserve(2 * MAX_BYTES)).isTrue();
-        assertThat(backlog.tryReserve(1)).isFalse();
-        backlog.release(2 * MAX_BYTES);
+    void admitsOversizedRequestWhenEmpty() {
+        assertThat(budget.tryReserve(2 * MAX_BYTES)).isTrue();
+        assertThat(budget.tryReserve(1)).isFalse();
+        budget.release(2 * MAX_BYTES);
 
-        assertThat(backlog.tryReserve(1)).isTrue();
+        assertThat(budget.tryReserve(1)).isTrue();
     }
 
     @Test
-    void takesNothingOnceItIsClosedAndBecomesEmpty() {
-        assertThat(backlog.tryReserve(100)).isTrue();
-        backlog.close();
+    void rejectsReservationsAndDrainsAfterClose() {
+        assertThat(budget.tryReserve(100)).isTrue();
+        budget.close();
 
-        assertThat(backlog.tryReserve(100)).isFalse();
-        assertThat(backlog.isEmpty()).isFalse();
-        backlog.release(100);
-        assertThat(backlog.isEmpty()).isTrue();
-        assertThat(backlog.tryReserve(100)).isFalse();
+        assertThat(budget.tryReserve(100)).isFalse();
+        assertThat(budget.isEmpty()).isFalse();
+        budget.release(100);
+        assertThat(budget.isEmpty()).isTrue();
+        assertThat(budget.tryReserve(100)).isFalse();
     }
 }

@@ -13,84 +13,84 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.Test;
 
-/** How many checksums a store computes at a time, and what ends them. */
+/** Tests the concurrency limit, cancellation and failure of checksum computations. */
 class ChecksumWorkerTest {
-    private static final RegionChecksum DIGEST = new RegionChecksum(7, 1, 2);
+    private static final RegionChecksum CHECKSUM = new RegionChecksum(7, 1, 2);
 
-    private final List<CompletableFuture<RegionChecksum>> underWay = new ArrayList<>();
+    private final List<CompletableFuture<RegionChecksum>> inFlight = new ArrayList<>();
     private final List<BooleanSupplier> cancelled = new ArrayList<>();
     private final List<Throwable> fatal = new ArrayList<>();
-    private final ChecksumWorker digests =
+    private final ChecksumWorker worker =
             new ChecksumWorker(
                     (region, range, stop, executor) -> {
-                        CompletableFuture<RegionChecksum> digest = new CompletableFuture<>();
-                        underWay.add(digest);
+                        CompletableFuture<RegionChecksum> checksum = new CompletableFuture<>();
+                        inFlight.add(checksum);
                         cancelled.add(stop);
-                        return digest;
+                        return checksum;
                     },
                     fatal::add);
 
     private CompletableFuture<RegionChecksum> start() {
-        return digests.start(new RegionId(1), KeyRange.ALL);
+        return worker.start(new RegionId(1), KeyRange.ALL);
     }
 
     @Test
-    void computesTwoAtATimeAndRefusesMore() {
+    void rejectsThirdConcurrentCheck() {
         CompletableFuture<RegionChecksum> first = start();
         CompletableFuture<RegionChecksum> second = start();
 
         assertThat(start().exceptionNow())
                 .isInstanceOf(ConsistencyCheckException.class)
-                .hasMessage("the store looks at 2 replicas already: try again");
-        assertThat(underWay).hasSize(2);
+                .hasMessage("the store is already running 2 consistency checks; retry later");
+        assertThat(inFlight).hasSize(2);
 
-        underWay.getFirst().complete(DIGEST);
-        assertThat(first.join()).isEqualTo(DIGEST);
+        inFlight.getFirst().complete(CHECKSUM);
+        assertThat(first.join()).isEqualTo(CHECKSUM);
         assertThat(second).isNotDone();
         assertThat(start()).isNotDone();
-        assertThat(underWay).hasSize(3);
+        assertThat(inFlight).hasSize(3);
     }
 
     @Test
-    void makesRoomAfterFailuresToo() {
+    void releasesPermitAfterFailure() {
         for (int i = 0; i < 3; i++) {
             CompletableFuture<RegionChecksum> failing = start();
-            underWay.getLast().completeExceptionally(new IllegalStateException("no"));
+            inFlight.getLast().completeExceptionally(new IllegalStateException("no"));
             assertThat(failing.exceptionNow()).isInstanceOf(IllegalStateException.class);
         }
         assertThat(fatal).isEmpty();
     }
 
     @Test
-    void closingCutsShortWhatIsBeingComputedAndStartsNoMore() {
+    void closeCancelsRunningChecksAndRejectsNewOnes() {
         CompletableFuture<RegionChecksum> running = start();
         assertThat(cancelled.getFirst().getAsBoolean()).isFalse();
 
-        digests.close();
+        worker.close();
         assertThat(cancelled.getFirst().getAsBoolean()).isTrue();
-        underWay.getFirst().completeExceptionally(new CancellationException());
+        inFlight.getFirst().completeExceptionally(new CancellationException());
 
         assertThat(List.of(running, start()))
-                .allSatisfy(ended ->
-                        assertThat(ended.exceptionNow())
+                .allSatisfy(result ->
+                        assertThat(result.exceptionNow())
                                 .isInstanceOf(ConsistencyCheckException.class)
                                 .hasMessage("the store is stopping"));
-        assertThat(underWay).hasSize(1);
+        assertThat(inFlight).hasSize(1);
     }
 
     @Test
-    void damagedRecordsEndTheStore() {
+    void reportsCorruptionAsFatal() {
         CompletableFuture<RegionChecksum> running = start();
-        DataCorruptionException damaged = new DataCorruptionException("rotten", null);
+        DataCorruptionException corruption = new DataCorruptionException("corrupt", null);
 
-        underWay.getFirst().completeExceptionally(damaged);
+        inFlight.getFirst().completeExceptionally(corruption);
 
-        assertThat(running.exceptionNow()).isSameAs(damaged);
-        assertThat(fatal).containsExactly(damaged);
+        assertThat(running.exceptionNow()).isSameAs(corruption);
+        assertThat(fatal).containsExactly(corruption);
     }
 
     @Test
-    void aThreadThatCannotBeMadeFailsTheCheckAlone() {
+    void threadCreationFailureFailsOnlyTheCheck() {
         ChecksumWorker noThreads =
                 new ChecksumWorker(
                         (region, range, stop, executor) -> {

@@ -51,7 +51,7 @@ class RegionStateMachineTest {
         return new RegionStateMachine(
                 engine,
                 new KvStateMachine(engine.replicas(), REGION, KeyRange.ALL, null),
-                new NoDescription(),
+                new EmptyDescriptorHolder(),
                 checks,
                 new ChecksumWorker(engine, failure -> {}));
     }
@@ -62,7 +62,7 @@ class RegionStateMachineTest {
     }
 
     @Test
-    void looksAtNothingForChecksOfAnEarlierLife() {
+    void skipsChecksLoggedBeforeRestart() {
         long newest = index + 1;
         for (long i = 1; i <= newest; i++) {
             byte[] bytes = RaftCommandCodec.encode(new RaftCommand.ComputeHash(i));
@@ -91,7 +91,8 @@ class RegionStateMachineTest {
         return new RaftCommand.Write(command);
     }
 
-    private static final class NoDescription implements RegionStateMachine.DescriptorHolder {
+    private static final class EmptyDescriptorHolder
+            implements RegionStateMachine.DescriptorHolder {
         @Override
         public Region current() {
             return Region.getDefaultInstance();
@@ -106,6 +107,6 @@ class RegionStateMachineTest {
         public void applyDescriptor(Region next) {}
 
         @Override
-        public void installDescriptor(byte[] description) {}
+        public void installDescriptor(byte[] descriptor) {}
     }
 }

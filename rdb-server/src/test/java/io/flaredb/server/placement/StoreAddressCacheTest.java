@@ -9,7 +9,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class StoreAddressCacheTest {
-    private final StoreAddressCache directory = new StoreAddressCache();
+    private final StoreAddressCache cache = new StoreAddressCache();
 
     private static StoreStatus store(long id, String address) {
         return StoreStatus.newBuilder()
@@ -18,21 +18,21 @@ class StoreAddressCacheTest {
     }
 
     @Test
-    void leavesOutAStoreWhoseAddressCannotBeReached() {
-        directory.update(
+    void skipsStoreWithInvalidAddress() {
+        cache.update(
                 List.of(store(1, "one:1"), store(2, "with_underscore:2"), store(3, "three:3")));
 
-        assertThat(directory.of(1)).isEqualTo(new HostAndPort("one", 1));
-        assertThat(directory.of(2)).isNull();
-        assertThat(directory.of(3)).isEqualTo(new HostAndPort("three", 3));
+        assertThat(cache.of(1)).isEqualTo(new HostAndPort("one", 1));
+        assertThat(cache.of(2)).isNull();
+        assertThat(cache.of(3)).isEqualTo(new HostAndPort("three", 3));
     }
 
     @Test
-    void forgetsTheAddressOfAStoreThatHasNoneAnyMore() {
-        directory.update(List.of(store(1, "one:1"), store(2, "two:2")));
-        directory.update(List.of(store(1, ""), store(2, "one:1")));
+    void evictsStoreThatNoLongerHasAddress() {
+        cache.update(List.of(store(1, "one:1"), store(2, "two:2")));
+        cache.update(List.of(store(1, ""), store(2, "one:1")));
 
-        assertThat(directory.of(1)).isNull();
-        assertThat(directory.of(2)).isEqualTo(new HostAndPort("one", 1));
+        assertThat(cache.of(1)).isNull();
+        assertThat(cache.of(2)).isEqualTo(new HostAndPort("one", 1));
     }
 }

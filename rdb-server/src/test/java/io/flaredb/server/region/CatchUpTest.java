@@ -15,13 +15,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A new replica that does not answer the group's leader at first, while its store does. */
+/** Tests adding a replica that is initially unresponsive although its store is up. */
 @Timeout(180)
 class CatchUpTest {
     private static final Peer NEW = Peer.newBuilder().setId(7).setStoreId(2).build();
 
     @TempDir Path dir;
-    private final List<Peer> asked = new CopyOnWriteArrayList<>();
+    private final List<Peer> createRequests = new CopyOnWriteArrayList<>();
     private final List<Peer> destroyed = new CopyOnWriteArrayList<>();
     private TestStores stores = new TestStores(Path.of("unused"));
 
@@ -38,13 +38,13 @@ class CatchUpTest {
     }
 
     @Test
-    void becomesAMemberOnceItAnswers() {
-        StoreAdminClient others =
+    void addsReplicaOnceItResponds() {
+        StoreAdminClient storeAdmin =
                 new StoreAdminClient() {
                     @Override
                     public void createReplica(Region region, Peer peer) {
-                        asked.add(peer);
-                        if (asked.size() > 1) {
+                        createRequests.add(peer);
+                        if (createRequests.size() > 1) {
                             stores.node(2)
                                     .router()
                                     .createReplica(stores.clusterId(), region, peer, 0);
@@ -52,16 +52,16 @@ class CatchUpTest {
                     }
 
                     @Override
-                    public void destroyReplica(Region region, Peer gone) {
-                        destroyed.add(gone);
+                    public void destroyReplica(Region region, Peer peer) {
+                        destroyed.add(peer);
                     }
                 };
-        Region now =
-                new ConfChangeCoordinator(others, NEW::getId, Duration.ofSeconds(1))
+        Region updated =
+                new ConfChangeCoordinator(storeAdmin, NEW::getId, Duration.ofSeconds(1))
                         .addPeer(stores.leader(), 2);
 
-        assertThat(now.getPeersList()).contains(NEW);
-        assertThat(asked).hasSizeGreaterThan(1).containsOnly(NEW);
+        assertThat(updated.getPeersList()).contains(NEW);
+        assertThat(createRequests).hasSizeGreaterThan(1).containsOnly(NEW);
         assertThat(destroyed).isEmpty();
     }
 }

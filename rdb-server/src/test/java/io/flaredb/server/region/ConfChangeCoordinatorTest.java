@@ -22,21 +22,22 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What becomes of a new replica whose store never answers the group's leader. */
+/** Tests adding a replica that never responds to the leader. */
 @Timeout(120)
 class ConfChangeCoordinatorTest {
-    private static final long SILENT_STORE = 99;
-    private static final Peer NEW = Peer.newBuilder().setId(77).setStoreId(SILENT_STORE).build();
+    private static final long UNRESPONSIVE_STORE = 99;
+    private static final Peer NEW =
+            Peer.newBuilder().setId(77).setStoreId(UNRESPONSIVE_STORE).build();
 
     @TempDir Path dataDir;
-    private final List<Peer> made = new CopyOnWriteArrayList<>();
+    private final List<Peer> created = new CopyOnWriteArrayList<>();
     private final List<Peer> destroyed = new CopyOnWriteArrayList<>();
     private Runnable whileAdding = () -> {};
-    private final StoreAdminClient others =
+    private final StoreAdminClient storeAdmin =
             new StoreAdminClient() {
                 @Override
                 public void createReplica(Region region, Peer peer) {
-                    made.add(peer);
+                    created.add(peer);
                     whileAdding.run();
                 }
 
@@ -46,7 +47,7 @@ class ConfChangeCoordinatorTest {
                 }
             };
     private final ConfChangeCoordinator changes =
-            new ConfChangeCoordinator(others, NEW::getId, Duration.ofSeconds(1));
+            new ConfChangeCoordinator(storeAdmin, NEW::getId, Duration.ofSeconds(1));
     private StoreNode node;
     private RegionPeer region;
 
@@ -65,33 +66,35 @@ class ConfChangeCoordinatorTest {
     }
 
     @Test
-    void isRemovedIfItDidNotCatchUp() {
-        assertThatThrownBy(() -> changes.addPeer(region, SILENT_STORE))
+    void destroysReplicaThatDoesNotCatchUp() {
+        assertThatThrownBy(() -> changes.addPeer(region, UNRESPONSIVE_STORE))
                 .isInstanceOf(ChangeFailedException.class);
-        assertThat(made).containsOnly(NEW); // asked again whether the store answers
+        assertThat(created).containsOnly(NEW); // repeated calls probe the store
         assertThat(destroyed).containsExactly(NEW);
     }
 
     @Test
-    void keepsTheLeaderWhereItIsMeanwhile() {
+    void rejectsLeaderTransferDuringConfChange() {
         long own = region.self().getStoreId();
-        changes.transferLeader(region, own); // which leads
-        List<Throwable> refusals = new CopyOnWriteArrayList<>();
-        whileAdding = () -> refusals.add(catchThrowable(() -> changes.transferLeader(region, own)));
+        changes.transferLeader(region, own); // already the leader
+        List<Throwable> rejections = new CopyOnWriteArrayList<>();
+        whileAdding =
+                () -> rejections.add(catchThrowable(() -> changes.transferLeader(region, own)));
 
-        assertThatThrownBy(() -> changes.addPeer(region, SILENT_STORE))
+        assertThatThrownBy(() -> changes.addPeer(region, UNRESPONSIVE_STORE))
                 .isInstanceOf(ChangeFailedException.class);
-        assertThat(refusals)
+        assertThat(rejections)
                 .isNotEmpty()
-                .allSatisfy(refusal ->
-                        assertThat(((RegionException) refusal).error().hasServerIsBusy()).isTrue());
+                .allSatisfy(rejection ->
+                        assertThat(((RegionException) rejection).error().hasServerIsBusy())
+                                .isTrue());
     }
 
     @Test
-    void staysIfTheLeaderDoesNotKnowHowTheChangeEnded() {
+    void keepsReplicaWhenOutcomeIsUnknown() {
         CompletableFuture<Region> adding =
-                CompletableFuture.supplyAsync(() -> changes.addPeer(region, SILENT_STORE));
-        await().atMost(Duration.ofSeconds(30)).until(() -> !made.isEmpty());
+                CompletableFuture.supplyAsync(() -> changes.addPeer(region, UNRESPONSIVE_STORE));
+        await().atMost(Duration.ofSeconds(30)).until(() -> !created.isEmpty());
         node.close();
 
         assertThat(adding)

@@ -19,20 +19,20 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A peer votes already, and the region's descriptor does not name it yet. */
+/** Tests a peer that is already a voter but is not yet in the region's descriptor. */
 @Timeout(180)
 class LaggingDescriptorTest {
     private static final Peer VOTER = Peer.newBuilder().setId(7).setStoreId(2).build();
 
     @TempDir Path dir;
-    private final List<Peer> made = new CopyOnWriteArrayList<>();
+    private final List<Peer> created = new CopyOnWriteArrayList<>();
     private final ConfChangeCoordinator changes =
             new ConfChangeCoordinator(
                     new StoreAdminClient() {
                         @Override
                         public void createReplica(Region region, Peer peer) {
-                            made.add(peer);
-                            throw new ChangeRejectedException("not in this test", null);
+                            created.add(peer);
+                            throw new ChangeRejectedException("unexpected replica creation", null);
                         }
 
                         @Override
@@ -48,10 +48,10 @@ class LaggingDescriptorTest {
         stores.start(1);
         stores.start(2);
         RegionPeer leader = stores.leader();
-        leader.pauseProposals(Duration.ZERO); // nothing is proposed: neither are descriptors
+        leader.pauseProposals(Duration.ZERO); // also blocks descriptor updates
         stores.node(2).router().createReplica(stores.clusterId(), leader.descriptor(), VOTER, 0);
         await().atMost(TestStores.DEADLINE)
-                .until(() -> isDone(leader.group().addPeer(PeerRegistry.raftPeer(VOTER))));
+                .until(() -> succeeds(leader.group().addPeer(PeerRegistry.raftPeer(VOTER))));
         assertThat(leader.descriptor().getPeersList()).doesNotContain(VOTER);
     }
 
@@ -61,7 +61,7 @@ class LaggingDescriptorTest {
     }
 
     @Test
-    void itsStoreGetsNoOtherReplica() {
+    void doesNotCreateSecondReplicaOnVotersStore() {
         RegionPeer leader = stores.leader();
         CompletableFuture<Region> adding =
                 CompletableFuture.supplyAsync(() -> changes.addPeer(leader, VOTER.getStoreId()));
@@ -70,22 +70,22 @@ class LaggingDescriptorTest {
         assertThat(adding)
                 .succeedsWithin(TestStores.DEADLINE)
                 .satisfies(region -> assertThat(region.getPeersList()).contains(VOTER));
-        assertThat(made).isEmpty();
+        assertThat(created).isEmpty();
     }
 
     @Test
-    void aRegionWhoseDescriptorStaysBehindIsBusy() {
+    void returnsServerIsBusyWhileDescriptorLags() {
         RegionPeer leader = stores.leader();
         assertThatThrownBy(() -> changes.addPeer(leader, VOTER.getStoreId()))
                 .isInstanceOfSatisfying(
                         RegionException.class,
                         e -> assertThat(e.error().hasServerIsBusy()).isTrue());
-        assertThat(made).isEmpty();
+        assertThat(created).isEmpty();
         leader.resumeProposals();
     }
 
     @Test
-    void itIsNotReadFrom() {
+    void rejectsReadsUntilDescriptorListsVoter() {
         RegionPeer voter = stores.node(2).regions().iterator().next();
         assertThatThrownBy(voter::checkIsMember).isInstanceOf(RegionException.class);
 
@@ -98,7 +98,7 @@ class LaggingDescriptorTest {
     }
 
     @Test
-    void itMakesNoWayForAnotherReplica() {
+    void doesNotReplaceOrDestroyVoter() {
         RegionPeer voter = stores.node(2).regions().iterator().next();
         await().atMost(TestStores.DEADLINE)
                 .until(() -> voter.group().members().voters().size() == 2);
@@ -107,7 +107,7 @@ class LaggingDescriptorTest {
         assertThatThrownBy(() ->
                         stores.node(2).router().createReplica(stores.clusterId(), before, other, 0))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessageContaining("has peer 7 on this store already");
+                .hasMessageContaining("already has peer 7 on this store");
         assertThatThrownBy(() ->
                         stores.node(2).router().destroyReplica(stores.clusterId(), before, VOTER))
                 .isInstanceOf(IllegalArgumentException.class);
@@ -116,14 +116,14 @@ class LaggingDescriptorTest {
     }
 
     @Test
-    void theRegionIsKnownAsItIsWhenThatPeerLeadsAfterARestart() throws Exception {
-        stores.stop(2); // which forgets that nobody has described it as a member
+    void updatesPdWhenRestartedVoterBecomesLeader() throws Exception {
+        stores.stop(2); // loses the assumed-membership flag
         stores.start(2);
         RegionPeer old = stores.leader();
         await().atMost(TestStores.DEADLINE)
                 .until(() ->
                         !old.isLeader()
-                                || isDone(
+                                || succeeds(
                                         old.group()
                                                 .transferLeadership(PeerRegistry.raftPeer(VOTER))));
 
@@ -132,8 +132,10 @@ class LaggingDescriptorTest {
         assertThat(stores.pdDescriptor().getEpoch().getConfVersion()).isEqualTo(2);
     }
 
-    /** To be asked for again if not: the stores may not have found each other yet. */
-    private static boolean isDone(CompletableFuture<Void> change) throws InterruptedException {
+    /**
+     * Returns false if the change should be retried, because the stores may not be connected yet.
+     */
+    private static boolean succeeds(CompletableFuture<Void> change) throws InterruptedException {
         try {
             change.get();
             return true;

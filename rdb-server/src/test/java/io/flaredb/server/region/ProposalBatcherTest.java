@@ -20,11 +20,11 @@ import org.junit.jupiter.api.Test;
 class ProposalBatcherTest {
     private final List<RaftCommand> proposed = new ArrayList<>();
     private final List<CompletableFuture<ApplyResult>> outcomes = new ArrayList<>();
-    private final Deque<Runnable> soon = new ArrayDeque<>();
-    private final Executor loop = soon::add;
-    private final Deque<Runnable> turns = new ArrayDeque<>();
-    private final ProposalLimiter inStore = new ProposalLimiter(turns::add);
-    private final ProposalBatcher proposals = new ProposalBatcher(this::propose, inStore);
+    private final Deque<Runnable> loopTasks = new ArrayDeque<>();
+    private final Executor loop = loopTasks::add;
+    private final Deque<Runnable> deferred = new ArrayDeque<>();
+    private final ProposalLimiter limiter = new ProposalLimiter(deferred::add);
+    private final ProposalBatcher proposals = new ProposalBatcher(this::propose, limiter);
 
     private CompletableFuture<ApplyResult> propose(RaftCommand entry) {
         proposed.add(entry);
@@ -41,31 +41,31 @@ class ProposalBatcherTest {
         return proposals.add(entry, loop);
     }
 
-    private ProposalBatcher refusing() {
+    private ProposalBatcher rejecting() {
         return new ProposalBatcher(
                 entry -> CompletableFuture.failedFuture(new IllegalStateException("no leader")),
-                inStore);
+                limiter);
     }
 
-    private void runSoon() {
-        while (!soon.isEmpty()) {
-            soon.remove().run();
+    private void runLoop() {
+        while (!loopTasks.isEmpty()) {
+            loopTasks.remove().run();
         }
     }
 
-    /** Returns how many there were. */
-    private int runTurns() {
+    /** Runs the deferred proposals and returns their number. */
+    private int runDeferred() {
         int count = 0;
-        for (; !turns.isEmpty(); count++) {
-            turns.remove().run();
+        for (; !deferred.isEmpty(); count++) {
+            deferred.remove().run();
         }
         return count;
     }
 
-    /** One write from its beginning to its end. Returns how many turns it took. */
-    private int writeAlone(ProposalBatcher region) {
+    /** Completes a single write and returns how often it was deferred. */
+    private int writeOne(ProposalBatcher region) {
         region.add(put("alone"), Runnable::run);
-        int count = runTurns();
+        int count = runDeferred();
         outcomes.getLast().complete(swapped(1));
         return count;
     }
@@ -76,233 +76,233 @@ class ProposalBatcherTest {
     }
 
     @Test
-    void whatComesAloneGoesAlone() {
+    void proposesSingleCommandUnbatched() {
         CompletableFuture<ApplyResult> outcome = add(put("a"));
-        runSoon();
+        runLoop();
 
         assertThat(proposed).containsExactly(put("a"));
         outcomes.get(0).complete(swapped(1));
-        runSoon();
+        runLoop();
         assertThat(outcome).isCompletedWithValue(swapped(1));
     }
 
     @Test
-    void goesAtOnceIfNothingElseIsLookedAt() {
+    void proposesImmediatelyWithDirectExecutor() {
         proposals.add(put("a"), Runnable::run);
 
         assertThat(proposed).containsExactly(put("a"));
     }
 
     @Test
-    void whatComesTogetherSharesAnEntry() {
+    void batchesQueuedCommandsIntoOneEntry() {
         CompletableFuture<ApplyResult> a = add(put("a"));
         CompletableFuture<ApplyResult> b = add(put("b"));
-        runSoon();
+        runLoop();
 
         assertThat(proposed).containsExactly(new RaftCommand.Batch(List.of(put("a"), put("b"))));
         outcomes.get(0).complete(new ApplyResult.Batch(List.of(swapped(1), swapped(2))));
-        assertThat(soon).hasSize(1); // both are told in one task, where they came from
-        runSoon();
+        assertThat(loopTasks).hasSize(1); // one task on the submitting executor completes both
+        runLoop();
         assertThat(a).isCompletedWithValue(swapped(1));
         assertThat(b).isCompletedWithValue(swapped(2));
     }
 
     @Test
-    void whatComesWhileEnoughIsUnderWayIsGathered() {
+    void batchesCommandsWhileAtInFlightLimit() {
         for (String key : List.of("a", "b", "c", "d")) {
             add(put(key));
-            runSoon();
+            runLoop();
         }
         assertThat(proposed).containsExactly(put("a"), put("b"), put("c"), put("d"));
         CompletableFuture<ApplyResult> e = add(put("e"));
-        runSoon();
+        runLoop();
         CompletableFuture<ApplyResult> f = add(put("f"));
-        runSoon();
+        runLoop();
         assertThat(proposed).hasSize(4);
 
         outcomes.get(2).completeExceptionally(new IllegalStateException("no leader"));
 
         assertThat(proposed).last().isEqualTo(new RaftCommand.Batch(List.of(put("e"), put("f"))));
         outcomes.get(4).complete(new ApplyResult.Batch(List.of(swapped(1), swapped(2))));
-        runSoon();
+        runLoop();
         assertThat(e).isCompletedWithValue(swapped(1));
         assertThat(f).isCompletedWithValue(swapped(2));
     }
 
     @Test
-    void whileOtherRegionsKeepTheStoreBusyARegionGathersUntilItsTurnAndHasOneEntryUnderWay() {
-        ProposalBatcher other = new ProposalBatcher(this::propose, inStore);
+    void allowsOneDeferredEntryPerRegionWhileStoreIsAtLimit() {
+        ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
         for (String key : List.of("a", "b", "c", "d")) {
             other.add(put(key), Runnable::run);
         }
         for (String key : List.of("e", "f")) {
             add(put(key));
-            runSoon();
+            runLoop();
         }
         assertThat(proposed).containsExactly(put("a"), put("b"), put("c"), put("d"));
-        assertThat(turns).hasSize(1);
-        turns.remove().run();
+        assertThat(deferred).hasSize(1);
+        deferred.remove().run();
         assertThat(proposed).last().isEqualTo(new RaftCommand.Batch(List.of(put("e"), put("f"))));
 
         add(put("g"));
-        runSoon();
-        assertThat(turns).isEmpty();
+        runLoop();
+        assertThat(deferred).isEmpty();
         assertThat(proposed).hasSize(5);
         outcomes.get(4).complete(new ApplyResult.Batch(List.of(swapped(1), swapped(2))));
-        assertThat(turns).hasSize(1);
-        turns.remove().run();
+        assertThat(deferred).hasSize(1);
+        deferred.remove().run();
         assertThat(proposed).last().isEqualTo(put("g"));
     }
 
-    /** Or a region whose replicas are far away would do one entry for each round trip. */
+    /** Otherwise a region with distant replicas would be limited to one entry per round trip. */
     @Test
-    void aRegionNeedNotWaitForItsLastEntryWhileTheStoreHasTime() {
-        ProposalBatcher other = new ProposalBatcher(this::propose, inStore);
+    void pipelinesEntriesWhileStoreHasCapacity() {
+        ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
         other.add(put("a"), Runnable::run);
 
         for (String key : List.of("b", "c", "d", "e")) {
             proposals.add(put(key), Runnable::run);
-            runTurns();
+            runDeferred();
         }
 
         assertThat(proposed).containsExactly(put("a"), put("b"), put("c"), put("d"));
     }
 
     @Test
-    void regionsThatShareAStoreWaitForTheirTurnsEvenIfItIsIdle() {
-        ProposalBatcher other = new ProposalBatcher(this::propose, inStore);
-        writeAlone(other);
-        writeAlone(proposals);
+    void defersProposalsOfMultipleRegionsEvenWhenIdle() {
+        ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
+        writeOne(other);
+        writeOne(proposals);
         proposed.clear();
 
         proposals.add(put("a"), Runnable::run);
         other.add(put("b"), Runnable::run);
 
         assertThat(proposed).isEmpty();
-        runTurns();
+        runDeferred();
         assertThat(proposed).containsExactly(put("a"), put("b"));
     }
 
     @Test
-    void aRegionThatIsTheOnlyOneInUseAgainWaitsForNoTurn() {
-        writeAlone(new ProposalBatcher(this::propose, inStore));
+    void stopsDeferringWhenRegionBecomesSoleWriter() {
+        writeOne(new ProposalBatcher(this::propose, limiter));
         for (int i = 0; i < ProposalLimiter.SOLE_WRITER_THRESHOLD; i++) {
-            assertThat(writeAlone(proposals)).as("turns of write %d", i).isEqualTo(1);
+            assertThat(writeOne(proposals)).as("deferrals of write %d", i).isEqualTo(1);
         }
 
-        assertThat(writeAlone(proposals)).isZero();
+        assertThat(writeOne(proposals)).isZero();
     }
 
-    /** Or the thread that should run their turns might have no end of work with one region. */
+    /** Otherwise one region could monopolize the thread that runs deferred proposals. */
     @Test
-    void aRegionProposesNothingAheadOfThoseThatWaitForTheirTurn() {
-        ProposalBatcher other = new ProposalBatcher(this::propose, inStore);
+    void doesNotOvertakeDeferredRegions() {
+        ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
         other.add(put("a"), Runnable::run);
         proposals.add(put("b"), Runnable::run);
         other.add(put("c"), Runnable::run);
         outcomes.get(0).complete(swapped(1));
         assertThat(proposed).containsExactly(put("a"));
 
-        turns.remove().run();
-        turns.remove().run();
+        deferred.remove().run();
+        deferred.remove().run();
         assertThat(proposed).containsExactly(put("a"), put("b"), put("c"));
-        assertThat(turns).isEmpty();
+        assertThat(deferred).isEmpty();
     }
 
     @Test
-    void aTurnLeavesNothingWaitingThatNoEntrySeesTo() {
-        ProposalBatcher other = new ProposalBatcher(this::propose, inStore);
+    void deferredDrainEmptiesQueueWhenProposalsAreRejected() {
+        ProposalBatcher other = new ProposalBatcher(this::propose, limiter);
         for (String key : List.of("a", "b", "c", "d")) {
             other.add(put(key), Runnable::run);
         }
-        ProposalBatcher refusing = refusing();
+        ProposalBatcher rejecting = rejecting();
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 1_100; i++) {
-            all.add(refusing.add(put("k" + i), soon::add));
+            all.add(rejecting.add(put("k" + i), loopTasks::add));
         }
-        runSoon();
-        assertThat(turns).hasSize(1);
-        turns.remove().run();
-        runSoon();
+        runLoop();
+        assertThat(deferred).hasSize(1);
+        deferred.remove().run();
+        runLoop();
         assertThat(all).allMatch(CompletableFuture::isCompletedExceptionally);
-        assertThat(inStore.inFlight()).isEqualTo(4);
+        assertThat(limiter.inFlight()).isEqualTo(4);
     }
 
     @Test
-    void whatHasEndedIsUnderWayNoLonger() {
+    void releasesSlotOnSuccessAndFailure() {
         add(put("a"));
-        runSoon();
+        runLoop();
         add(put("b"));
-        runSoon();
+        runLoop();
         outcomes.get(0).complete(swapped(1));
         outcomes.get(1).completeExceptionally(new IllegalStateException("no leader"));
 
-        assertThat(inStore.inFlight()).isZero();
+        assertThat(limiter.inFlight()).isZero();
     }
 
     @Test
-    void aLogThatRefusesAtOnceEndsWithAllRefused() {
-        ProposalBatcher refusing = refusing();
+    void failsAllCommandsWhenGroupRejectsImmediately() {
+        ProposalBatcher rejecting = rejecting();
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 5_000; i++) {
-            all.add(refusing.add(put("k" + i), soon::add));
+            all.add(rejecting.add(put("k" + i), loopTasks::add));
         }
-        runSoon();
+        runLoop();
         assertThat(all).allMatch(CompletableFuture::isCompletedExceptionally);
     }
 
     @Test
-    void aLogThatRefusesAtOnceRefusesAnyNumberOfEntries() {
-        ProposalBatcher refusing = refusing();
-        RaftCommand.ClientCommand alone = put("k".repeat(140_000));
+    void handlesManyImmediateRejectionsWithoutStackOverflow() {
+        ProposalBatcher rejecting = rejecting();
+        RaftCommand.ClientCommand oversized = put("k".repeat(140_000));
         List<CompletableFuture<ApplyResult>> all = new ArrayList<>();
         for (int i = 0; i < 50_000; i++) {
-            all.add(refusing.add(alone, soon::add));
+            all.add(rejecting.add(oversized, loopTasks::add));
         }
 
-        runSoon();
+        runLoop();
 
         assertThat(all).allMatch(CompletableFuture::isCompletedExceptionally);
-        assertThat(inStore.inFlight()).isZero();
+        assertThat(limiter.inFlight()).isZero();
     }
 
     @Test
-    void aFailureIsEverybodys() {
+    void failsEveryCommandInFailedBatch() {
         CompletableFuture<ApplyResult> a = add(put("a"));
         CompletableFuture<ApplyResult> b = add(put("b"));
-        runSoon();
+        runLoop();
 
         outcomes.get(0).completeExceptionally(new IllegalStateException("no leader"));
-        runSoon();
+        runLoop();
 
         assertThatThrownBy(a::join).hasMessageContaining("no leader");
         assertThatThrownBy(b::join).hasMessageContaining("no leader");
     }
 
-    /** The stack of an embedded program may end anywhere, and the program catch that. */
+    /** An embedding application may overflow its stack at any point and catch the error. */
     @Test
-    void whatEndsInAnErrorOfItsCallerIsNotProposedAndHoldsUpNobody() {
-        Executor full =
+    void callerErrorDropsOnlyItsOwnCommand() {
+        Executor overflowing =
                 task -> {
                     throw new StackOverflowError("thrown by this test");
                 };
         for (int i = 0; i < 5; i++) {
-            assertThatThrownBy(() -> proposals.add(put("a"), full))
+            assertThatThrownBy(() -> proposals.add(put("a"), overflowing))
                     .isInstanceOf(StackOverflowError.class);
         }
 
         add(put("b"));
-        runSoon();
+        runLoop();
 
         assertThat(proposed).containsExactly(put("b"));
     }
 
     @Test
-    void boundsAnEntry() {
+    void limitsCommandsPerEntry() {
         for (int i = 0; i < 1_100; i++) {
             add(put("k" + i));
         }
-        runSoon();
+        runLoop();
 
         assertThat(proposed)
                 .extracting(entry -> ((RaftCommand.Batch) entry).parts().size())
@@ -310,14 +310,14 @@ class ProposalBatcherTest {
     }
 
     @Test
-    void aLargeOneGoesAlone() {
+    void proposesLargeCommandUnbatched() {
         RaftCommand.ClientCommand large =
                 new RaftCommand.Write(
                         new Command.RawPut(Bytes.utf8("l"), Bytes.wrap(new byte[200_000])));
         add(put("a"));
         add(large);
         add(put("b"));
-        runSoon();
+        runLoop();
 
         assertThat(proposed).containsExactly(put("a"), large, put("b"));
     }

@@ -9,74 +9,74 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
 class ReadIndexBatcherTest {
-    private final List<CompletableFuture<Long>> questions = new ArrayList<>();
-    private final ReadIndexBatcher rounds =
+    private final List<CompletableFuture<Long>> requests = new ArrayList<>();
+    private final ReadIndexBatcher batcher =
             new ReadIndexBatcher(() -> {
-                CompletableFuture<Long> question = new CompletableFuture<>();
-                questions.add(question);
-                return question;
+                CompletableFuture<Long> request = new CompletableFuture<>();
+                requests.add(request);
+                return request;
             });
 
     @Test
-    void asksAtOnceForWhoComesAlone() {
-        CompletableFuture<Long> read = rounds.join();
+    void sendsRequestImmediatelyForSingleRead() {
+        CompletableFuture<Long> read = batcher.join();
 
-        assertThat(questions).hasSize(1);
-        questions.get(0).complete(7L);
+        assertThat(requests).hasSize(1);
+        requests.get(0).complete(7L);
         assertThat(read).isCompletedWithValue(7L);
     }
 
     @Test
-    void aReadNeverJoinsAQuestionThatWasAskedBeforeItCame() {
-        rounds.join();
-        CompletableFuture<Long> later = rounds.join();
+    void readNeverJoinsEarlierRequest() {
+        batcher.join();
+        CompletableFuture<Long> later = batcher.join();
 
-        questions.get(0).complete(7L);
+        requests.get(0).complete(7L);
 
         assertThat(later).isNotDone();
-        assertThat(questions).hasSize(2);
-        questions.get(1).complete(8L);
+        assertThat(requests).hasSize(2);
+        requests.get(1).complete(8L);
         assertThat(later).isCompletedWithValue(8L);
     }
 
     @Test
-    void thoseThatWaitShareTheNextQuestion() {
-        rounds.join();
+    void waitingReadsShareNextRequest() {
+        batcher.join();
         for (int i = 0; i < 100; i++) {
-            rounds.join();
+            batcher.join();
         }
-        CompletableFuture<Long> last = rounds.join();
-        assertThat(questions).hasSize(1);
+        CompletableFuture<Long> last = batcher.join();
+        assertThat(requests).hasSize(1);
 
-        questions.get(0).complete(7L);
+        requests.get(0).complete(7L);
 
-        assertThat(questions).hasSize(2);
-        questions.get(1).complete(8L);
+        assertThat(requests).hasSize(2);
+        requests.get(1).complete(8L);
         assertThat(last).isCompletedWithValue(8L);
-        rounds.join();
-        assertThat(questions).hasSize(3);
+        batcher.join();
+        assertThat(requests).hasSize(3);
     }
 
     @Test
-    void asksAgainAfterAFailure() {
-        CompletableFuture<Long> first = rounds.join();
-        CompletableFuture<Long> second = rounds.join();
+    void sendsNextRequestAfterFailure() {
+        CompletableFuture<Long> first = batcher.join();
+        CompletableFuture<Long> second = batcher.join();
 
-        questions.get(0).completeExceptionally(new IllegalStateException("no majority"));
-        questions.get(1).complete(8L);
+        requests.get(0).completeExceptionally(new IllegalStateException("no majority"));
+        requests.get(1).complete(8L);
 
         assertThatThrownBy(first::join).hasMessageContaining("no majority");
         assertThat(second).isCompletedWithValue(8L);
     }
 
     @Test
-    void whoReadsWhenTheAnswerComesMayAskAtOnce() {
-        CompletableFuture<Long> chained = rounds.join().thenCompose(index -> rounds.join());
+    void allowsJoinFromCompletionCallback() {
+        CompletableFuture<Long> chained = batcher.join().thenCompose(index -> batcher.join());
 
-        questions.get(0).complete(7L);
+        requests.get(0).complete(7L);
 
-        assertThat(questions).hasSize(2);
-        questions.get(1).complete(8L);
+        assertThat(requests).hasSize(2);
+        requests.get(1).complete(8L);
         assertThat(chained).isCompletedWithValue(8L);
     }
 }

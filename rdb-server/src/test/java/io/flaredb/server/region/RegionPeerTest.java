@@ -56,15 +56,15 @@ class RegionPeerTest {
     }
 
     @Test
-    void holdsItsFirstKeyAndNotItsEndKey() {
+    void containsStartKeyButNotEndKey() {
         peer.checkContains(Bytes.utf8("b"));
         peer.checkContains(Bytes.utf8("czzz"));
-        assertRefused(() -> peer.checkContains(Bytes.utf8("a")), KindCase.KEY_NOT_IN_REGION);
-        assertRefused(() -> peer.checkContains(Bytes.utf8("d")), KindCase.KEY_NOT_IN_REGION);
+        assertRejected(() -> peer.checkContains(Bytes.utf8("a")), KindCase.KEY_NOT_IN_REGION);
+        assertRejected(() -> peer.checkContains(Bytes.utf8("d")), KindCase.KEY_NOT_IN_REGION);
     }
 
     @Test
-    void refusesARequestOfAnotherEpochAndTellsTheCurrentRegion() {
+    void rejectsStaleEpochAndReturnsCurrentRegion() {
         peer.checkEpoch(FROM_B_TO_D.getEpoch());
         RegionEpoch older = RegionEpoch.newBuilder().setConfVersion(1).setVersion(2).build();
         assertThatThrownBy(() -> peer.checkEpoch(older))
@@ -80,12 +80,13 @@ class RegionPeerTest {
         peer.checkContainsEnd(Bytes.utf8("c"));
         peer.checkContainsEnd(Bytes.utf8("d"));
         for (String end : List.of("a", "b", "da", "")) {
-            assertRefused(() -> peer.checkContainsEnd(Bytes.utf8(end)), KindCase.KEY_NOT_IN_REGION);
+            assertRejected(
+                    () -> peer.checkContainsEnd(Bytes.utf8(end)), KindCase.KEY_NOT_IN_REGION);
         }
     }
 
     @Test
-    void followsADescriptorOnlyFromTheEpochBefore() {
+    void appliesOnlyDescriptorWithNextEpoch() {
         Region next = withPeers(2, 70, 71);
         peer.applyDescriptor(withPeers(3, 70, 72));
         assertThat(peer.descriptor()).isEqualTo(FROM_B_TO_D);
@@ -97,17 +98,17 @@ class RegionPeerTest {
     }
 
     @Test
-    void staysAPeerWhenInstalledRecordsDoNotKnowItYet() {
-        Region there = withPeers(4, 71, 72);
-        peer.installDescriptor(there.toByteArray());
-        assertThat(peer.descriptor().getEpoch()).isEqualTo(there.getEpoch());
+    void keepsOwnPeerWhenSnapshotPredatesIt() {
+        Region installed = withPeers(4, 71, 72);
+        peer.installDescriptor(installed.toByteArray());
+        assertThat(peer.descriptor().getEpoch()).isEqualTo(installed.getEpoch());
         assertThat(peer.descriptor().getPeersList()).contains(peer.self());
         peer.installDescriptor(withPeers(3, 70).toByteArray());
-        assertThat(peer.descriptor().getEpoch()).isEqualTo(there.getEpoch());
+        assertThat(peer.descriptor().getEpoch()).isEqualTo(installed.getEpoch());
     }
 
     @Test
-    void assumesThatItIsAMemberUntilADescriptorSaysSo() {
+    void assumesMembershipUntilDescriptorListsPeer() {
         peer.installDescriptor(withPeers(4, 71, 72).toByteArray());
         assertThat(peer.isMembershipAssumed()).isTrue();
         peer.applyDescriptor(withPeers(5, 70, 71, 72));
@@ -118,7 +119,7 @@ class RegionPeerTest {
     }
 
     @Test
-    void namesWhoHasBecomeAMemberWhileItWasAway() {
+    void includesPeersFromPdDescriptor() {
         peer.setPdDescriptor(withPeers(4, 70, 73));
         assertThat(peer.peers())
                 .extracting(io.flaredb.raft.RaftPeer::peerId)
@@ -127,13 +128,13 @@ class RegionPeerTest {
     }
 
     @Test
-    void isNotReadFromBeforeItHasHeardAnything() {
-        assertRefused(peer::checkIsMember, KindCase.REGION_NOT_FOUND);
+    void rejectsReadsWhileLogIsEmpty() {
+        assertRejected(peer::checkIsMember, KindCase.REGION_NOT_FOUND);
     }
 
     @Test
-    void doesNotLeadBeforeItsGroupRuns() {
-        assertRefused(peer::checkIsLeader, KindCase.NOT_LEADER);
+    void isNotLeaderBeforeGroupStarts() {
+        assertRejected(peer::checkIsLeader, KindCase.NOT_LEADER);
     }
 
     private static Region withPeers(long confVersion, long... peerIds) {
@@ -150,30 +151,30 @@ class RegionPeerTest {
 
     @Test
     @Timeout(20)
-    void countsNoProposalThatHasEndedHoweverItDid() {
-        AtomicInteger ended = new AtomicInteger();
+    void doesNotCountFailedProposalsAsInFlight() {
+        AtomicInteger completed = new AtomicInteger();
 
-        proposeInVain(Runnable::run, ended); // nobody leads
-        proposeInVain(
+        assertProposalFails(Runnable::run, completed); // no leader
+        assertProposalFails(
                 task -> {
                     throw new IllegalStateException("no thread");
                 },
-                ended);
-        peer.pauseProposals(Duration.ofMinutes(1)); // waits for none
-        proposeInVain(Runnable::run, ended); // refused
+                completed);
+        peer.pauseProposals(Duration.ofMinutes(1)); // returns immediately
+        assertProposalFails(Runnable::run, completed); // rejected while paused
         peer.resumeProposals();
 
-        assertThat(ended).hasValue(3);
+        assertThat(completed).hasValue(3);
     }
 
-    private void proposeInVain(Executor soon, AtomicInteger ended) {
+    private void assertProposalFails(Executor executor, AtomicInteger completed) {
         RaftCommand.ClientCommand write =
                 new RaftCommand.Write(new Command.RawDelete(Bytes.utf8("k")));
-        assertThat(peer.propose(write, soon, ended::incrementAndGet, applied -> applied))
+        assertThat(peer.propose(write, executor, completed::incrementAndGet, applied -> applied))
                 .isCompletedExceptionally();
     }
 
-    private static void assertRefused(Runnable check, KindCase expected) {
+    private static void assertRejected(Runnable check, KindCase expected) {
         assertThatThrownBy(check::run)
                 .isInstanceOfSatisfying(
                         RegionException.class,

@@ -22,11 +22,13 @@ import org.junit.jupiter.api.io.TempDir;
 class AbandonedReadTest {
     @TempDir Path dataDir;
     private final CountDownLatch release = new CountDownLatch(1);
-    private ServedStore store;
+    private GrpcStoreFixture store;
 
     @BeforeEach
     void start() {
-        store = new ServedStore(dataDir, new ReadLimits(1, 100, 1 << 20, 10_000, 1 << 20), e -> {});
+        store =
+                new GrpcStoreFixture(
+                        dataDir, new ReadLimits(1, 100, 1 << 20, 10_000, 1 << 20), e -> {});
         DirectCalls.blockReadThread(store.node(), release);
     }
 

@@ -17,7 +17,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** What a caller is told of a change that failed before the region's group was asked for it. */
+/** Tests the status of an AddPeer call that fails before the configuration change starts. */
 @Timeout(60)
 class AddPeerCallTest {
     private static Status statusOf(Runnable call) {
@@ -25,30 +25,30 @@ class AddPeerCallTest {
     }
 
     @Test
-    void nothingHasHappenedWhereTheNewStoreIsDown() {
-        StoreAddressCache directory = new StoreAddressCache();
-        directory.update(
+    void returnsFailedPreconditionWhenNewStoreIsDown() {
+        StoreAddressCache addresses = new StoreAddressCache();
+        addresses.update(
                 List.of(
                         StoreStatus.newBuilder()
                                 .setStore(Store.newBuilder().setId(4).setAddress("127.0.0.1:1"))
                                 .build()));
-        GrpcStoreAdminClient links =
+        GrpcStoreAdminClient storeAdmin =
                 new GrpcStoreAdminClient(
-                        directory, InsecureChannelCredentials.create(), () -> {}, 1, region -> 0);
+                        addresses, InsecureChannelCredentials.create(), () -> {}, 1, region -> 0);
         Peer peer = Peer.newBuilder().setId(7).setStoreId(4).build();
-        Status status = statusOf(() -> links.createReplica(Region.getDefaultInstance(), peer));
+        Status status = statusOf(() -> storeAdmin.createReplica(Region.getDefaultInstance(), peer));
         assertThat(status.getCode()).isEqualTo(Status.Code.FAILED_PRECONDITION);
         assertThat(status.getDescription())
                 .isEqualTo("store 4 at 127.0.0.1:1 cannot be reached: connection refused");
     }
 
     @Test
-    void nothingHasHappenedWhereThePlacementDriverIsDown() {
+    void returnsFailedPreconditionWhenPdIsDown() {
         Status status =
                 statusOf(() -> {
-                    throw PdException.unreachable("it is away", new RuntimeException());
+                    throw PdException.unreachable("PD is unavailable", new RuntimeException());
                 });
         assertThat(status.getCode()).isEqualTo(Status.Code.FAILED_PRECONDITION);
-        assertThat(status.getDescription()).isEqualTo("it is away");
+        assertThat(status.getDescription()).isEqualTo("PD is unavailable");
     }
 }

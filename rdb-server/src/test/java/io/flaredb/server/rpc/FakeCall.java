@@ -2,7 +2,7 @@ package io.flaredb.server.rpc;
 
 import io.grpc.stub.ServerCallStreamObserver;
 
-/** A call without a connection. For one thread. */
+/** A fake gRPC server call without a connection. Not thread-safe. */
 final class FakeCall<R> extends ServerCallStreamObserver<R> {
     Runnable onCancel = () -> {};
     Runnable onClose = () -> {};

@@ -36,13 +36,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Writes with an id, and batches, over a real socket. */
+/** Tests idempotent writes and CAS batches over a real socket. */
 @Timeout(60)
 class IdempotentWriteTest {
     private static final ByteString KEY = ByteString.copyFromUtf8("key");
 
     @TempDir Path dataDir;
-    private ServedStore store;
+    private GrpcStoreFixture store;
     private FlareKvBlockingStub kv;
     private RegionContext context;
 
@@ -52,7 +52,9 @@ class IdempotentWriteTest {
                 StoreOptions.defaults()
                         .withHeartbeatInterval(Duration.ofMillis(100))
                         .withSessionTtl(Duration.ofSeconds(1));
-        store = new ServedStore(dataDir, options, ReadLimits.DEFAULT, IdempotentWriteTest::rethrow);
+        store =
+                new GrpcStoreFixture(
+                        dataDir, options, ReadLimits.DEFAULT, IdempotentWriteTest::rethrow);
         kv = FlareKvGrpc.newBlockingStub(store.channel());
         context = store.context();
     }
@@ -92,7 +94,7 @@ class IdempotentWriteTest {
     }
 
     @Test
-    void aRepeatIsNoConflictWithItself() {
+    void duplicateRequestReturnsOriginalResult() {
         assertThat(swap(id(1), 0, "one").getSwapped().getVersion()).isEqualTo(1);
         assertThat(swap(id(2), 1, "two").getSwapped().getVersion()).isEqualTo(2);
         assertThat(swap(id(1), 0, "one").getSwapped().getVersion()).isEqualTo(1);
@@ -105,7 +107,7 @@ class IdempotentWriteTest {
     }
 
     @Test
-    void tellsWhatBecameOfAWriteAndSettlesIt() {
+    void resolveReturnsOutcomeOrFencesWrite() {
         swap(id(1), 0, "one");
         assertThat(resolve(id(1)).getSwap().getSwapped().getVersion()).isEqualTo(1);
         assertThat(resolve(id(2)).hasNotApplied()).isTrue();
@@ -121,10 +123,10 @@ class IdempotentWriteTest {
     }
 
     @Test
-    void tellsNothingOfAWriteWhoseKeyAnotherRegionHolds(@TempDir Path otherDir) {
+    void resolveRejectsKeyOutsideRegion(@TempDir Path otherDir) {
         FakePdClient laterKeys = FakePdClient.ofKeysFrom(ByteString.copyFromUtf8("z"));
-        try (ServedStore other =
-                new ServedStore(
+        try (GrpcStoreFixture other =
+                new GrpcStoreFixture(
                         otherDir,
                         laterKeys,
                         StoreOptions.defaults(),
@@ -147,18 +149,18 @@ class IdempotentWriteTest {
     }
 
     @Test
-    void forgetsWhoIsIdleAndSaysSo() {
+    void expiresIdleSessionAndReturnsSessionExpired() {
         swap(id(1), 0, "one");
-        awaitAllForgotten();
-        var refused = swap(id(1), 0, "one").getRegionError();
-        assertThat(refused.getSessionExpired().getMinSessionStartMs()).isEqualTo(1);
+        awaitSessionExpiry();
+        var rejected = swap(id(1), 0, "one").getRegionError();
+        assertThat(rejected.getSessionExpired().getMinSessionStartMs()).isEqualTo(1);
         assertThat(resolve(id(1)).getRegionError().hasSessionExpired()).isTrue();
         RequestId renewed = id(1).toBuilder().setSessionStartMs(1).build();
         assertThat(swap(renewed, 1, "two").getSwapped().getVersion()).isEqualTo(2);
     }
 
     @Test
-    void noSessionCanBeginSoLateThatNoneCouldFollowIt() {
+    void rejectsSessionStartTooFarInFuture() {
         for (long start : new long[] {tooLate(), 1L << 62, -1}) {
             RequestId late = id(1).toBuilder().setSessionStartMs(start).build();
             assertThatThrownBy(() -> swap(late, 0, "one"))
@@ -169,13 +171,13 @@ class IdempotentWriteTest {
     }
 
     @Test
-    void behindTheLatestSessionOthersCanBeginInEveryRegion() {
-        long late = (1L << 47) + System.currentTimeMillis(); // a later one would be refused
+    void acceptsSuccessorOfLatestValidSession() {
+        long late = (1L << 47) + System.currentTimeMillis(); // the latest valid start
         swap(id(1).toBuilder().setSessionStartMs(late).build(), 0, "one");
-        awaitAllForgotten();
+        awaitSessionExpiry();
 
-        var refused = swap(id(1), 0, "one").getRegionError().getSessionExpired();
-        assertThat(refused.getMinSessionStartMs()).isEqualTo(late + 1);
+        var rejected = swap(id(1), 0, "one").getRegionError().getSessionExpired();
+        assertThat(rejected.getMinSessionStartMs()).isEqualTo(late + 1);
         RequestId next = id(1).toBuilder().setSessionStartMs(late + 1).build();
         assertThat(swap(next, 1, "two").getSwapped().getVersion()).isEqualTo(2);
     }
@@ -193,7 +195,7 @@ class IdempotentWriteTest {
                         () -> System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(skewMillis.get()));
         store.close();
         store =
-                new ServedStore(
+                new GrpcStoreFixture(
                         otherDirectory,
                         StoreOptions.defaults()
                                 .withHeartbeatInterval(Duration.ofMillis(100))
@@ -222,7 +224,7 @@ class IdempotentWriteTest {
         assertThat(swap(id(1), 0, "one").getRegionError().hasSessionExpired()).isTrue();
     }
 
-    private void awaitAllForgotten() {
+    private void awaitSessionExpiry() {
         Awaitility.await()
                 .atMost(Duration.ofSeconds(30))
                 .until(() ->
@@ -237,7 +239,7 @@ class IdempotentWriteTest {
     }
 
     @Test
-    void anIdOfAnotherRequestIsRefused() {
+    void rejectsReusedRequestId() {
         swap(id(1), 0, "one");
         assertThatThrownBy(() ->
                         kv.rawPut(
@@ -252,7 +254,7 @@ class IdempotentWriteTest {
     }
 
     @Test
-    void anIdThatCannotBeIsRefused() {
+    void rejectsInvalidRequestId() {
         assertThatThrownBy(() -> swap(id(0), 0, "one"))
                 .hasMessageContaining("INVALID_ARGUMENT: sequence of the request id is 0");
         assertThatThrownBy(() -> resolve(id(1).toBuilder().setLowestInFlight(2).build()))
@@ -278,7 +280,7 @@ class IdempotentWriteTest {
     }
 
     @Test
-    void aBatchIsAllOrNothing() {
+    void appliesBatchAtomically() {
         swap(id(1), 0, "one");
         CasOperation.Builder change = on("key", 1).setSwap(ByteString.copyFromUtf8("two"));
         CasOperation.Builder create = on("new", 0).setSwap(ByteString.EMPTY);
@@ -291,7 +293,7 @@ class IdempotentWriteTest {
     }
 
     @Test
-    void aBatchThatCannotBeIsRefused() {
+    void rejectsInvalidBatch() {
         assertThatThrownBy(this::batch).hasMessageContaining("batch is empty");
         assertThatThrownBy(() -> batch(on("key", 1)))
                 .hasMessageContaining("the operation on key \"key\" has no change");
@@ -305,7 +307,7 @@ class IdempotentWriteTest {
     }
 
     @Test
-    void aNumberedBatchThatCannotBeLeavesNoTraceInTheLog() {
+    void doesNotLogInvalidIdempotentBatch() {
         swap(id(1), 0, "one");
         long before = store.node().engine().appliedIndex(region());
         CasOperation.Builder check = on("key", 0).setCheck(CasCheck.getDefaultInstance());

@@ -44,7 +44,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The service over a real socket. */
+/** Tests the unary key-value RPCs over a real socket. */
 @Timeout(60)
 class KvServiceTest {
     private static final int MAX_RESPONSE_BYTES = 10_000;
@@ -53,14 +53,14 @@ class KvServiceTest {
 
     @TempDir Path dataDir;
     private final List<Throwable> fatal = new ArrayList<>();
-    private ServedStore store;
+    private GrpcStoreFixture store;
     private FlareKvBlockingStub kv;
     private RegionContext context;
 
     @BeforeEach
     void start() {
         store =
-                new ServedStore(
+                new GrpcStoreFixture(
                         dataDir,
                         new ReadLimits(2, 100, 1 << 20, MAX_RESPONSE_BYTES, MAX_UNSENT_BYTES),
                         fatal::add);
@@ -89,7 +89,7 @@ class KvServiceTest {
     }
 
     @Test
-    void swapsOnTheExpectedVersionOnlyAndNeverReusesOne() {
+    void swapRequiresExpectedVersionAndNeverReusesVersions() {
         assertThat(swap(0, "one").getSwapped().getVersion()).isEqualTo(1);
         assertThat(swap(1, "two").getSwapped().getVersion()).isEqualTo(2);
         CompareAndSwapResponse conflict = swap(1, "three");
@@ -111,7 +111,7 @@ class KvServiceTest {
     }
 
     @Test
-    void aConflictLeavesTheValueOutUnlessAskedFor() {
+    void conflictOmitsValueUnlessRequested() {
         swap(0, "one");
         var request =
                 CompareAndSwapRequest.newBuilder()
@@ -123,7 +123,7 @@ class KvServiceTest {
     }
 
     @Test
-    void rawAndVersionedKeysAreApart() {
+    void rawAndCasKeySpacesAreSeparate() {
         put(KEY, bytes("raw"));
         assertThat(casGet().getVersion()).isZero();
         swap(0, "versioned");
@@ -131,7 +131,7 @@ class KvServiceTest {
     }
 
     @Test
-    void aScanThatDoesNotFitIsResumedWhereItEnded() {
+    void paginatesLargeScanWithResumeKey() {
         ByteString large = bytes("x".repeat(3_000));
         for (int i = 0; i < 9; i++) {
             put(bytes("k" + i), large);
@@ -158,7 +158,7 @@ class KvServiceTest {
     }
 
     @Test
-    void aScanEndsAtItsLimit() {
+    void scanStopsAtLimit() {
         for (int i = 0; i < 5; i++) {
             kv.compareAndSwap(
                     CompareAndSwapRequest.newBuilder()
@@ -184,7 +184,7 @@ class KvServiceTest {
     }
 
     @Test
-    void aBatchIsWrittenWholeAndReadInPartsWhereItIsLarge() {
+    void writesLargeBatchAndReadsItInPages() {
         var put = RawBatchPutRequest.newBuilder().setContext(context);
         var get = RawBatchGetRequest.newBuilder().setContext(context);
         for (int i = 0; i < 8; i++) {
@@ -192,16 +192,16 @@ class KvServiceTest {
             get.addKeys(bytes("k" + i)).addKeys(bytes("absent" + i));
         }
         assertThat(kv.rawBatchPut(put.build()).hasRegionError()).isFalse();
-        List<ByteString> asked = List.copyOf(get.getKeysList());
+        List<ByteString> requested = List.copyOf(get.getKeysList());
         List<KeyValue> found = new ArrayList<>();
         int done = 0;
         int calls = 0;
-        while (done < asked.size()) {
+        while (done < requested.size()) {
             RawBatchGetResponse page =
                     kv.rawBatchGet(
                             RawBatchGetRequest.newBuilder()
                                     .setContext(context)
-                                    .addAllKeys(asked.subList(done, asked.size()))
+                                    .addAllKeys(requested.subList(done, requested.size()))
                                     .build());
             assertThat(page.getKeysDone()).isPositive();
             found.addAll(page.getEntriesList());
@@ -213,7 +213,7 @@ class KvServiceTest {
     }
 
     @Test
-    void aBatchWithOneBadEntryChangesNothing() {
+    void batchWithInvalidEntryHasNoEffect() {
         var batch =
                 RawBatchPutRequest.newBuilder()
                         .setContext(context)
@@ -225,7 +225,7 @@ class KvServiceTest {
     }
 
     @Test
-    void refusesWhatBreaksALimitAndKeepsServing() {
+    void rejectsRequestsOverLimitsAndKeepsServing() {
         assertInvalid(
                 () -> put(ByteString.EMPTY, KEY),
                 "key is empty; it must be between 1 and 4096 bytes");
@@ -243,20 +243,20 @@ class KvServiceTest {
     }
 
     @Test
-    void answersARequestForAnotherRegionWithARegionErrorThatChangesNothing() {
-        RegionContext elsewhere = context.toBuilder().setRegionId(99).build();
-        RawPutResponse refused =
+    void misroutedRequestReturnsRegionErrorWithoutEffect() {
+        RegionContext wrongRegion = context.toBuilder().setRegionId(99).build();
+        RawPutResponse rejected =
                 kv.rawPut(
                         RawPutRequest.newBuilder()
-                                .setContext(elsewhere)
+                                .setContext(wrongRegion)
                                 .setKey(KEY)
                                 .setValue(bytes("v"))
                                 .build());
-        assertThat(refused.getRegionError().getRegionNotFound().getRegionId()).isEqualTo(99);
+        assertThat(rejected.getRegionError().getRegionNotFound().getRegionId()).isEqualTo(99);
         assertThat(
                         kv.rawGet(
                                         RawGetRequest.newBuilder()
-                                                .setContext(elsewhere)
+                                                .setContext(wrongRegion)
                                                 .setKey(KEY)
                                                 .build())
                                 .hasRegionError())
@@ -265,7 +265,7 @@ class KvServiceTest {
     }
 
     @Test
-    void answersThatNobodyTakesLeaveNoRoomForOthersUntilTheirCallsEnd() {
+    void unreadResponsesExhaustBudgetUntilTheirCallsEnd() {
         ByteString large = ByteString.copyFrom(new byte[4 << 20]);
         put(KEY, large);
         kv.compareAndSwap(
@@ -277,16 +277,16 @@ class KvServiceTest {
         ManagedChannel idle =
                 NettyChannelBuilder.forTarget(store.server().address().toString())
                         .usePlaintext()
-                        .flowControlWindow(64 << 10) // or it grows until whole answers fit in
+                        .flowControlWindow(64 << 10) // disables automatic window growth
                         .build();
         try {
             await().atMost(Duration.ofSeconds(30))
                     .until(() -> {
-                        startWithoutTaking(idle); // the network takes some of them
+                        sendGetWithoutReading(idle); // socket buffers absorb some responses
                         return rawGet(KEY).getRegionError().hasServerIsBusy()
                                 && swap(9, "x").getConflict().getValueOmitted();
                     });
-            put(bytes("other"), KEY); // writes go on
+            put(bytes("other"), KEY); // writes still succeed
         } finally {
             idle.shutdownNow();
         }
@@ -294,7 +294,7 @@ class KvServiceTest {
         assertThat(swap(9, "x").getConflict().getCurrentValue()).isEqualTo(large);
     }
 
-    private void startWithoutTaking(ManagedChannel channel) {
+    private void sendGetWithoutReading(ManagedChannel channel) {
         ClientCall<RawGetRequest, RawGetResponse> call =
                 channel.newCall(FlareKvGrpc.getRawGetMethod(), CallOptions.DEFAULT);
         call.start(new ClientCall.Listener<>() {}, new Metadata());

@@ -24,8 +24,8 @@ import org.junit.jupiter.api.io.TempDir;
 class RegionServiceTest {
     @TempDir Path dataDir;
 
-    /** How a call ended. */
-    private static final class Ending implements StreamObserver<GetHashResponse> {
+    /** Records the responses and final status of a call. */
+    private static final class RecordingObserver implements StreamObserver<GetHashResponse> {
         private final CompletableFuture<Status> status = new CompletableFuture<>();
         private final List<GetHashResponse> responses = new CopyOnWriteArrayList<>();
 
@@ -46,9 +46,10 @@ class RegionServiceTest {
     }
 
     @Test
-    void waitsForACheckAsLongAsItsCaller() throws Exception {
-        Ending ending = new Ending();
-        try (ServedStore store = new ServedStore(dataDir, ReadLimits.DEFAULT, failure -> {});
+    void waitsForChecksumUntilCallDeadline() throws Exception {
+        RecordingObserver observer = new RecordingObserver();
+        try (GrpcStoreFixture store =
+                        new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, failure -> {});
                 ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor()) {
             RegionService service =
                     new RegionService(store.node().router(), store.node().confChanges());
@@ -56,21 +57,24 @@ class RegionServiceTest {
                     GetHashRequest.newBuilder().setContext(store.context()).setCheckId(9).build();
             Context.current()
                     .withDeadlineAfter(100, TimeUnit.MILLISECONDS, timer)
-                    .run(() -> service.getHash(neverStarted, ending));
+                    .run(() -> service.getHash(neverStarted, observer));
 
-            Status status = ending.status.get(30, TimeUnit.SECONDS);
+            Status status = observer.status.get(30, TimeUnit.SECONDS);
 
             assertThat(status.getCode()).isEqualTo(Status.Code.UNAVAILABLE);
             assertThat(status.getDescription())
-                    .isEqualTo("the replica has not come to the check in time, or not to its end");
+                    .isEqualTo(
+                            "consistency check timed out: the replica has not applied"
+                                    + " the check entry or has not finished its checksum");
         }
     }
 
-    /** It may have got the address of the one that is meant. */
+    /** This store may have taken over the address of the intended store. */
     @Test
-    void doesNotAnswerForAnotherStore() throws Exception {
-        Ending ending = new Ending();
-        try (ServedStore store = new ServedStore(dataDir, ReadLimits.DEFAULT, failure -> {})) {
+    void rejectsChecksumRequestForAnotherPeer() throws Exception {
+        RecordingObserver observer = new RecordingObserver();
+        try (GrpcStoreFixture store =
+                new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, failure -> {})) {
             new RegionService(store.node().router(), store.node().confChanges())
                     .getHash(
                             GetHashRequest.newBuilder()
@@ -78,11 +82,11 @@ class RegionServiceTest {
                                     .setCheckId(9)
                                     .setPeer(Peer.newBuilder().setId(70).setStoreId(7))
                                     .build(),
-                            ending);
+                            observer);
 
-            assertThat(ending.status.get(30, TimeUnit.SECONDS)).isEqualTo(Status.OK);
+            assertThat(observer.status.get(30, TimeUnit.SECONDS)).isEqualTo(Status.OK);
         }
-        assertThat(ending.responses)
+        assertThat(observer.responses)
                 .singleElement()
                 .matches(response -> response.getRegionError().hasRegionNotFound());
     }

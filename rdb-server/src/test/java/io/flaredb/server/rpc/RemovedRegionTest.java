@@ -18,19 +18,19 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Reads that were let through and still wait when the replica they are for is removed. */
+/** Tests reads that are still queued when their replica is removed. */
 @Timeout(60)
 class RemovedRegionTest {
     private static final ByteString KEY = ByteString.copyFromUtf8("k");
 
     @TempDir Path dataDir;
     private final CountDownLatch busy = new CountDownLatch(1);
-    private ServedStore store;
+    private GrpcStoreFixture store;
 
     @BeforeEach
     void start() {
         store =
-                new ServedStore(
+                new GrpcStoreFixture(
                         dataDir, new ReadLimits(1, 100, 1 << 20, 10_000, 1 << 20), failure -> {});
         RawPutRequest put =
                 RawPutRequest.newBuilder()
@@ -59,7 +59,7 @@ class RemovedRegionTest {
     }
 
     @Test
-    void areRefusedRatherThanAnsweredThatThereIsNothing() {
+    void returnsRegionNotFoundInsteadOfEmptyResult() {
         RegionPeer region = store.node().regions().iterator().next();
         DirectCalls.blockReadThread(store.node(), busy);
         CompletableFuture<RawGetResponse> waiting =

@@ -68,7 +68,7 @@ class RequestPathTest {
     private final MeterRegistry meters = new SimpleMeterRegistry();
     private final List<AccessCheck> checks = new CopyOnWriteArrayList<>();
     private volatile boolean protectsSecret = true;
-    private ServedStore store;
+    private GrpcStoreFixture store;
 
     @BeforeEach
     void start() {
@@ -81,7 +81,7 @@ class RequestPathTest {
                 StoreOptions.defaults()
                         .withAuthorizer(authorizer)
                         .withEnvironment(ServerEnvironment.DEFAULT.withMeterRegistry(meters));
-        store = new ServedStore(dataDir, options, ReadLimits.DEFAULT, _ -> {});
+        store = new GrpcStoreFixture(dataDir, options, ReadLimits.DEFAULT, _ -> {});
     }
 
     @AfterEach

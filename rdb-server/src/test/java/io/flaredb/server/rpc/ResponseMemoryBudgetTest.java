@@ -16,21 +16,21 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Streams share the store's room for answers that nobody takes. */
+/** Tests that all streams share the store's budget for unsent responses. */
 class ResponseMemoryBudgetTest {
     private static final int MAX_BYTES = 10_000;
 
-    private final ResponseMemoryBudget unsent = new ResponseMemoryBudget(MAX_BYTES);
+    private final ResponseMemoryBudget budget = new ResponseMemoryBudget(MAX_BYTES);
     private final FakeCall<BatchCommandsResponse> slow = new FakeCall<>();
     @TempDir Path dataDir;
     private StoreNode node;
-    private ServerCommandStream ofSlow;
+    private ServerCommandStream slowStream;
     private ServerCommandStream other;
 
     @BeforeEach
     void open() {
         node = StoreNode.open(dataDir, StoreOptions.defaults(), _ -> {});
-        ofSlow = stream(slow);
+        slowStream = stream(slow);
         other = stream(new FakeCall<>());
     }
 
@@ -40,7 +40,7 @@ class ResponseMemoryBudgetTest {
     }
 
     private ServerCommandStream stream(FakeCall<BatchCommandsResponse> out) {
-        return new ServerCommandStream(node.handler(), out, Runnable::run, unsent, over -> {});
+        return new ServerCommandStream(node.handler(), out, Runnable::run, budget, _ -> {});
     }
 
     private static BatchResponse large() {
@@ -51,9 +51,9 @@ class ResponseMemoryBudgetTest {
     }
 
     @Test
-    void ofASlowStreamLeaveNoRoomInOthersUntilTheyAreTaken() {
+    void slowStreamExhaustsSharedBudgetUntilClientReads() {
         slow.ready = false;
-        ofSlow.send(large());
+        slowStream.send(large());
         assertThat(other.hasResponseCapacity()).isFalse();
 
         slow.ready = true;
@@ -64,15 +64,15 @@ class ResponseMemoryBudgetTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void ofABrokenStreamLeaveRoomAlsoThoseThatCameLate(boolean byClient) {
+    void closedStreamReleasesBudgetIncludingLateResponses(boolean byClient) {
         slow.ready = false;
-        ofSlow.send(large());
+        slowStream.send(large());
         assertThat(other.hasResponseCapacity()).isFalse();
 
-        (byClient ? slow.onCancel : slow.onClose).run(); // the latter where gRPC ended it
+        (byClient ? slow.onCancel : slow.onClose).run(); // onClose: gRPC ended the call
 
         assertThat(other.hasResponseCapacity()).isTrue();
-        ofSlow.send(large());
+        slowStream.send(large());
         assertThat(other.hasResponseCapacity()).isTrue();
     }
 }

@@ -40,19 +40,19 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The stream of commands over a real socket. */
+/** Tests the batch stream over a real socket. */
 @Timeout(120)
 class ServerCommandStreamTest {
     private static final ByteString KEY = ByteString.copyFromUtf8("key");
     private static final ByteString VALUE = ByteString.copyFromUtf8("value");
 
     @TempDir Path dataDir;
-    private ServedStore store;
+    private GrpcStoreFixture store;
     private RegionContext context;
 
     @BeforeEach
     void start() {
-        store = new ServedStore(dataDir, ReadLimits.DEFAULT, ServerCommandStreamTest::rethrow);
+        store = new GrpcStoreFixture(dataDir, ReadLimits.DEFAULT, ServerCommandStreamTest::rethrow);
         context = store.context();
     }
 
@@ -65,11 +65,13 @@ class ServerCommandStreamTest {
         store.close();
     }
 
-    /** The client's end of a stream; takes what comes unless it is told to wait. */
+    /**
+     * The client side of a stream. A slow client reads nothing until the test requests a message.
+     */
     private final class Stream
             implements ClientResponseObserver<BatchCommandsRequest, BatchCommandsResponse> {
         private final boolean slow;
-        private final BlockingQueue<BatchResponse> answers = new LinkedBlockingQueue<>();
+        private final BlockingQueue<BatchResponse> responses = new LinkedBlockingQueue<>();
         private final CompletableFuture<Void> end = new CompletableFuture<>();
 
         @SuppressWarnings("NullAway.Init") // set by beforeStart
@@ -97,25 +99,25 @@ class ServerCommandStreamTest {
             out.onNext(message.build());
         }
 
-        /** By id; each id once. */
+        /** Waits for responses and returns them by ID. Fails on a duplicate ID. */
         Map<Long, BatchResponse> take(int count) throws InterruptedException {
             Map<Long, BatchResponse> taken = new HashMap<>();
             for (int i = 0; i < count; i++) {
-                BatchResponse answer = answers.poll(60, TimeUnit.SECONDS);
-                assertThat(answer).isNotNull();
-                assertThat(taken.put(answer.getId(), answer)).isNull();
+                BatchResponse response = responses.poll(60, TimeUnit.SECONDS);
+                assertThat(response).isNotNull();
+                assertThat(taken.put(response.getId(), response)).isNull();
             }
             return taken;
         }
 
-        BatchResponse ask(BatchCommand.Builder command) throws InterruptedException {
+        BatchResponse call(BatchCommand.Builder command) throws InterruptedException {
             send(command);
             return of(command.getId(), take(1));
         }
 
         @Override
         public void onNext(BatchCommandsResponse message) {
-            answers.addAll(message.getResponsesList());
+            responses.addAll(message.getResponsesList());
             if (slow) {
                 out.request(1);
             }
@@ -132,8 +134,8 @@ class ServerCommandStreamTest {
         }
     }
 
-    private static BatchResponse of(long id, Map<Long, BatchResponse> answers) {
-        return Objects.requireNonNull(answers.get(id));
+    private static BatchResponse of(long id, Map<Long, BatchResponse> responses) {
+        return Objects.requireNonNull(responses.get(id));
     }
 
     private BatchCommand.Builder put(long id, ByteString key, ByteString value) {
@@ -150,80 +152,83 @@ class ServerCommandStreamTest {
     }
 
     @Test
-    void carriesOutEveryKindOfRequest() throws Exception {
+    void executesEveryRequestType() throws Exception {
         Stream stream = new Stream(false);
 
-        assertThat(stream.ask(put(1, KEY, VALUE)).getResponseCase())
+        assertThat(stream.call(put(1, KEY, VALUE)).getResponseCase())
                 .isEqualTo(ResponseCase.RAW_PUT);
-        assertThat(stream.ask(get(2, KEY)).getRawGet().getValue()).isEqualTo(VALUE);
+        assertThat(stream.call(get(2, KEY)).getRawGet().getValue()).isEqualTo(VALUE);
         var delete = RawDeleteRequest.newBuilder().setContext(context).setKey(KEY);
         assertThat(
-                        stream.ask(BatchCommand.newBuilder().setId(3).setRawDelete(delete))
+                        stream.call(BatchCommand.newBuilder().setId(3).setRawDelete(delete))
                                 .getResponseCase())
                 .isEqualTo(ResponseCase.RAW_DELETE);
-        assertThat(stream.ask(get(4, KEY)).getRawGet().hasValue()).isFalse();
+        assertThat(stream.call(get(4, KEY)).getRawGet().hasValue()).isFalse();
 
         var swap = CompareAndSwapRequest.newBuilder().setContext(context).setKey(KEY);
-        var swapped = stream.ask(BatchCommand.newBuilder().setId(5).setCompareAndSwap(swap));
+        var swapped = stream.call(BatchCommand.newBuilder().setId(5).setCompareAndSwap(swap));
         assertThat(swapped.getCompareAndSwap().getSwapped().getVersion()).isEqualTo(1);
         var casGet = CasGetRequest.newBuilder().setContext(context).setKey(KEY);
-        var found = stream.ask(BatchCommand.newBuilder().setId(6).setCasGet(casGet));
+        var found = stream.call(BatchCommand.newBuilder().setId(6).setCasGet(casGet));
         assertThat(found.getCasGet().getVersion()).isEqualTo(1);
         var casDelete =
                 CompareAndDeleteRequest.newBuilder()
                         .setContext(context)
                         .setKey(KEY)
                         .setExpectedVersion(9);
-        var refused = stream.ask(BatchCommand.newBuilder().setId(7).setCompareAndDelete(casDelete));
-        assertThat(refused.getCompareAndDelete().getConflict().getCurrentVersion()).isEqualTo(1);
+        var conflicting =
+                stream.call(BatchCommand.newBuilder().setId(7).setCompareAndDelete(casDelete));
+        assertThat(conflicting.getCompareAndDelete().getConflict().getCurrentVersion())
+                .isEqualTo(1);
     }
 
     @Test
-    void saysWhereManyConflictsLeaveALargeValueOut() throws Exception {
+    void flagsOmittedValuesWhenManyConflictsAreLarge() throws Exception {
         Stream stream = new Stream(false);
         ByteString large = ByteString.copyFrom(new byte[1024 * 1024]);
         var create =
                 CompareAndSwapRequest.newBuilder().setContext(context).setKey(KEY).setValue(large);
-        stream.ask(BatchCommand.newBuilder().setId(0).setCompareAndSwap(create));
+        stream.call(BatchCommand.newBuilder().setId(0).setCompareAndSwap(create));
 
         BatchCommand.Builder[] commands = new BatchCommand.Builder[100];
-        Arrays.setAll(commands, i -> refusedDelete(i + 1));
+        Arrays.setAll(commands, i -> conflictingDelete(i + 1));
         stream.send(commands);
 
         List<Conflict> conflicts =
                 stream.take(commands.length).values().stream()
-                        .map(answer -> answer.getCompareAndDelete().getConflict())
+                        .map(response -> response.getCompareAndDelete().getConflict())
                         .toList();
         assertThat(conflicts).extracting(Conflict::getCurrentVersion).containsOnly(1L);
         assertThat(conflicts)
                 .allMatch(conflict -> conflict.hasCurrentValue() != conflict.getValueOmitted())
                 .anyMatch(Conflict::hasCurrentValue)
                 .anyMatch(Conflict::getValueOmitted);
-        Conflict again = stream.ask(refusedDelete(1)).getCompareAndDelete().getConflict();
+        Conflict again = stream.call(conflictingDelete(1)).getCompareAndDelete().getConflict();
         assertThat(again.getCurrentValue()).isEqualTo(large);
     }
 
     @Test
-    void conflictsLeaveTheirValuesOutWhereAClientIsSlow() throws Exception {
+    void omitsConflictValuesForSlowClient() throws Exception {
         ByteString large = ByteString.copyFrom(new byte[4 << 20]);
         var create =
                 CompareAndSwapRequest.newBuilder().setContext(context).setKey(KEY).setValue(large);
-        new Stream(false).ask(BatchCommand.newBuilder().setId(0).setCompareAndSwap(create));
+        new Stream(false).call(BatchCommand.newBuilder().setId(0).setCompareAndSwap(create));
         Stream slow = new Stream(true);
         Stream other = new Stream(false);
-        for (int message = 0; message < 4; message++) { // room in the log for 4 values in each
+        // one log entry can return 4 conflict values
+        for (int message = 0; message < 4; message++) {
             BatchCommand.Builder[] commands = new BatchCommand.Builder[4];
             int first = 1 + message * commands.length;
-            Arrays.setAll(commands, i -> refusedDelete(first + i));
+            Arrays.setAll(commands, i -> conflictingDelete(first + i));
             slow.send(commands);
-            other.ask(put(1, ByteString.copyFromUtf8("other"), VALUE)); // and these are apart
+            other.call(put(1, ByteString.copyFromUtf8("other"), VALUE)); // forces a new log entry
         }
 
         slow.out.request(1);
 
         List<Conflict> conflicts =
                 slow.take(16).values().stream()
-                        .map(answer -> answer.getCompareAndDelete().getConflict())
+                        .map(response -> response.getCompareAndDelete().getConflict())
                         .toList();
         assertThat(conflicts).extracting(Conflict::getCurrentVersion).containsOnly(1L);
         long bytes = conflicts.stream().mapToLong(c -> c.getCurrentValue().size()).sum();
@@ -231,7 +236,7 @@ class ServerCommandStreamTest {
         assertThat(conflicts).anyMatch(Conflict::getValueOmitted);
     }
 
-    private BatchCommand.Builder refusedDelete(long id) {
+    private BatchCommand.Builder conflictingDelete(long id) {
         return BatchCommand.newBuilder()
                 .setId(id)
                 .setCompareAndDelete(
@@ -243,30 +248,30 @@ class ServerCommandStreamTest {
     }
 
     @Test
-    void anErrorOfOneLeavesTheOthersAlone() throws Exception {
+    void failedCommandDoesNotAffectOthers() throws Exception {
         Stream stream = new Stream(false);
-        var elsewhere = put(2, KEY, VALUE);
-        elsewhere.getRawPutBuilder().getContextBuilder().setRegionId(77);
+        var misrouted = put(2, KEY, VALUE);
+        misrouted.getRawPutBuilder().getContextBuilder().setRegionId(77);
 
         stream.send(
                 put(1, ByteString.EMPTY, VALUE),
-                elsewhere,
+                misrouted,
                 BatchCommand.newBuilder().setId(3),
                 put(4, KEY, VALUE));
-        Map<Long, BatchResponse> answers = stream.take(4);
+        Map<Long, BatchResponse> responses = stream.take(4);
 
-        assertThat(of(1, answers).getError().getCode())
+        assertThat(of(1, responses).getError().getCode())
                 .isEqualTo(Status.Code.INVALID_ARGUMENT.value());
-        assertThat(of(1, answers).getError().getMessage()).contains("key");
-        assertThat(of(2, answers).getRawPut().getRegionError().hasRegionNotFound()).isTrue();
-        assertThat(of(3, answers).getError().getCode())
+        assertThat(of(1, responses).getError().getMessage()).contains("key");
+        assertThat(of(2, responses).getRawPut().getRegionError().hasRegionNotFound()).isTrue();
+        assertThat(of(3, responses).getError().getCode())
                 .isEqualTo(Status.Code.UNIMPLEMENTED.value());
-        assertThat(of(4, answers).getRawPut().hasRegionError()).isFalse();
-        assertThat(stream.ask(get(5, KEY)).getRawGet().getValue()).isEqualTo(VALUE);
+        assertThat(of(4, responses).getRawPut().hasRegionError()).isFalse();
+        assertThat(stream.call(get(5, KEY)).getRawGet().getValue()).isEqualTo(VALUE);
     }
 
     @Test
-    void answersEachOfManyOnce() throws Exception {
+    void respondsToEveryCommandExactlyOnce() throws Exception {
         Stream stream = new Stream(false);
         for (int message = 0; message < 20; message++) {
             BatchCommandsRequest.Builder commands = BatchCommandsRequest.newBuilder();
@@ -279,11 +284,11 @@ class ServerCommandStreamTest {
         }
 
         assertThat(stream.take(10_000)).hasSize(10_000);
-        assertThat(stream.answers).isEmpty();
+        assertThat(stream.responses).isEmpty();
     }
 
     @Test
-    void refusesAMessageOfTooMany() throws Exception {
+    void rejectsMessageWithTooManyCommands() throws Exception {
         Stream stream = new Stream(false);
         BatchCommandsRequest.Builder commands = BatchCommandsRequest.newBuilder();
         for (int id = 0; id < 1_025; id++) {
@@ -295,12 +300,12 @@ class ServerCommandStreamTest {
         assertThatThrownBy(() -> stream.end.get(60, TimeUnit.SECONDS))
                 .isInstanceOf(ExecutionException.class)
                 .hasMessageContaining("the maximum is 1024");
-        assertThat(new Stream(false).ask(get(1, KEY)).hasRawGet()).isTrue();
+        assertThat(new Stream(false).call(get(1, KEY)).hasRawGet()).isTrue();
     }
 
-    /** Read whole, it would take 24 times as much memory as on the wire. */
+    /** Parsing the whole message would use 24 times its wire size in memory. */
     @Test
-    void readsOnlySoManyOfAMessageOfMillions() throws Exception {
+    void stopsParsingMessageWithMillionsOfCommands() throws Exception {
         Stream stream = new Stream(false);
         var empty = Collections.nCopies(2_000_000, BatchCommand.getDefaultInstance());
 
@@ -311,9 +316,9 @@ class ServerCommandStreamTest {
     }
 
     @Test
-    void answersAllWhenASlowClientReads() throws Exception {
+    void deliversAllResponsesToSlowClient() throws Exception {
         ByteString large = ByteString.copyFrom(new byte[1 << 20]);
-        new Stream(false).ask(put(1, KEY, large));
+        new Stream(false).call(put(1, KEY, large));
         Stream slow = new Stream(true);
         for (int id = 0; id < 100; id++) {
             slow.send(get(id, KEY));
@@ -321,15 +326,15 @@ class ServerCommandStreamTest {
 
         slow.out.request(1);
 
-        // Those that found no room were told to come again.
+        // Reads that exceeded the response budget were rejected with ServerIsBusy.
         assertThat(slow.take(100).values())
-                .allMatch(answer ->
-                        answer.getRawGet().getRegionError().hasServerIsBusy()
-                                || answer.getRawGet().getValue().equals(large));
+                .allMatch(response ->
+                        response.getRawGet().getRegionError().hasServerIsBusy()
+                                || response.getRawGet().getValue().equals(large));
     }
 
     @Test
-    void endsOnceAllIsAnsweredIfTheClientIsDone() throws Exception {
+    void completesHalfClosedStreamAfterLastResponse() throws Exception {
         Stream stream = new Stream(false);
         stream.send(put(1, KEY, VALUE), get(2, KEY));
         stream.out.onCompleted();
@@ -340,9 +345,9 @@ class ServerCommandStreamTest {
     }
 
     @Test
-    void endsOpenStreamsWhenTheStoreStops() throws Exception {
+    void completesOpenStreamsOnShutdown() throws Exception {
         Stream stream = new Stream(false);
-        stream.ask(put(1, KEY, VALUE));
+        stream.call(put(1, KEY, VALUE));
 
         store.server().stopAccepting();
         store.service().shutdownStreams();
@@ -351,13 +356,13 @@ class ServerCommandStreamTest {
     }
 
     @Test
-    void aBrokenStreamLeavesTheOthersAlone() throws Exception {
+    void cancelledStreamDoesNotAffectOthers() throws Exception {
         Stream broken = new Stream(false);
         Stream other = new Stream(false);
         broken.send(put(1, KEY, VALUE));
         broken.out.cancel("for the test", null);
 
-        assertThat(other.ask(put(2, KEY, VALUE)).hasRawPut()).isTrue();
+        assertThat(other.call(put(2, KEY, VALUE)).hasRawPut()).isTrue();
         assertThatThrownBy(() -> broken.end.get(60, TimeUnit.SECONDS))
                 .isInstanceOf(ExecutionException.class);
     }

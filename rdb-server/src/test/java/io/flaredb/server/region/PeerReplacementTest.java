@@ -22,14 +22,14 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Of a region of three replicas the third is lost, and a new store is there. */
+/** Tests replacing the lost third replica of a region with one on a new store. */
 @Timeout(180)
-class ReplacementTest {
+class PeerReplacementTest {
     private static final long LOST = 3;
     private static final long NEW = 4;
 
     @TempDir Path dir;
-    private final List<Set<Long>> voters = new CopyOnWriteArrayList<>(); // as they were, by store
+    private final List<Set<Long>> voters = new CopyOnWriteArrayList<>(); // history of store IDs
     private TestStores stores = new TestStores(Path.of("unused"));
     private long nextPeerId = 50;
 
@@ -64,10 +64,10 @@ class ReplacementTest {
     }
 
     /**
-     * Asks the leader until it is done: it may lose its place, or not know the new store yet. As
-     * the placement driver does, each time under another peer id.
+     * Retries a change until it succeeds, because leadership may change or the leader may not know
+     * the new store yet. Like the placement driver, callers use a new peer ID for each attempt.
      */
-    private void asking(Consumer<RegionPeer> change) {
+    private void retryOnLeader(Consumer<RegionPeer> change) {
         await().atMost(TestStores.DEADLINE)
                 .until(() -> {
                     try {
@@ -83,13 +83,13 @@ class ReplacementTest {
     }
 
     private void replace() {
-        asking(leader -> {
-            ReplacePeer order =
+        retryOnLeader(leader -> {
+            ReplacePeer request =
                     ReplacePeer.newBuilder()
                             .setRemove(Peer.newBuilder().setId(LOST).setStoreId(LOST))
                             .setAdd(Peer.newBuilder().setId(nextPeerId++).setStoreId(NEW))
                             .build();
-            changes(leader).replace(leader, order);
+            changes(leader).replace(leader, request);
         });
     }
 
@@ -112,10 +112,10 @@ class ReplacementTest {
     }
 
     @Test
-    void isFinishedByTheNextLeaderIfItWasCutShort() {
-        asking(leader -> changes(leader).addPeer(leader, NEW));
+    void nextLeaderCompletesInterruptedReplacement() {
+        retryOnLeader(leader -> changes(leader).addPeer(leader, NEW));
         Peer added = RegionPeer.peerOn(stores.leader().descriptor(), NEW);
-        asking(leader -> changes(leader).transferLeader(leader, NEW));
+        retryOnLeader(leader -> changes(leader).transferLeader(leader, NEW));
 
         replace();
 

@@ -16,16 +16,16 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What may be taken from a region of three replicas, one of which is down. */
+/** Tests removing replicas from a region of three while one is down. */
 @Timeout(180)
-class RemovalTest {
+class PeerRemovalTest {
     @TempDir Path dir;
     private TestStores stores = new TestStores(Path.of("unused"));
-    private RegionPeer leader = unknown();
-    private long up;
+    private RegionPeer leader = uninitialized();
+    private long liveFollower;
 
     @SuppressWarnings("NullAway") // set before each test
-    private static RegionPeer unknown() {
+    private static RegionPeer uninitialized() {
         return null;
     }
 
@@ -38,7 +38,7 @@ class RemovalTest {
         stores.awaitStableLeader();
         stores.stop(3);
         leader = stores.awaitStableLeader();
-        up = 3 - leader.self().getStoreId();
+        liveFollower = 3 - leader.self().getStoreId();
         await().atMost(TestStores.DEADLINE)
                 .until(() -> leader.group().aliveVoters().join().size() == 2);
     }
@@ -52,8 +52,8 @@ class RemovalTest {
         return stores.node(leader.self().getStoreId());
     }
 
-    /** Again and again until one is done: on a busy machine a leader may lose its place. */
-    private void assertTakesWrites() {
+    /** Retries until a write succeeds, because leadership may change on a loaded machine. */
+    private void assertAcceptsWrites() {
         await().atMost(TestStores.DEADLINE)
                 .until(() -> {
                     RegionPeer leading = stores.leader();
@@ -65,35 +65,36 @@ class RemovalTest {
     }
 
     @Test
-    void keepsTheReplicasItsMajorityNeeds() {
-        assertThatThrownBy(() -> node().confChanges().removePeer(leader, up))
+    void rejectsFollowerRemovalThatWouldLoseQuorum() {
+        assertThatThrownBy(() -> node().confChanges().removePeer(leader, liveFollower))
                 .isInstanceOf(ChangeRejectedException.class)
                 .hasMessage(
-                        "region 1 would have no majority without its replica on store %d, as these"
-                                + " stores do not answer: 3. Remove the replicas there first, or"
-                                + " wait until they answer",
-                        up);
-        assertTakesWrites();
+                        "removing the replica of region 1 on store %d would lose"
+                                + " quorum because these stores are not responding: 3. Remove"
+                                + " their replicas first, or wait until they recover",
+                        liveFollower);
+        assertAcceptsWrites();
     }
 
     @Test
-    void keepsItsLeaderWhereNobodyElseCouldLead() {
+    void rejectsLeaderRemovalThatWouldLoseQuorum() {
         long self = leader.self().getStoreId();
         assertThatThrownBy(() -> node().confChanges().removePeer(leader, self))
                 .isInstanceOf(ChangeRejectedException.class)
-                .hasMessageContaining("do not answer: 3");
+                .hasMessageContaining("are not responding: 3");
         assertThat(leader.isLeader()).isTrue();
-        assertTakesWrites();
+        assertAcceptsWrites();
     }
 
     @Test
-    void losesTheOneThatIsDownAndThenAnother() {
+    void removesDownReplicaAndThenLiveFollower() {
         Region without = node().confChanges().removePeer(leader, 3);
         assertThat(without.getPeersList()).hasSize(2);
-        assertTakesWrites();
-        assertThat(node().confChanges().removePeer(leader, up).getPeersList())
+        assertAcceptsWrites();
+        assertThat(node().confChanges().removePeer(leader, liveFollower).getPeersList())
                 .containsExactly(leader.self());
-        assertTakesWrites();
-        await().atMost(Duration.ofSeconds(30)).until(() -> stores.node(up).regions().isEmpty());
+        assertAcceptsWrites();
+        await().atMost(Duration.ofSeconds(30))
+                .until(() -> stores.node(liveFollower).regions().isEmpty());
     }
 }

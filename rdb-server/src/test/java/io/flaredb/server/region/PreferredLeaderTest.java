@@ -12,29 +12,30 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A new region is to begin at the first of its peers, whose store may be down. */
+/** Tests the initial transfer of a new region to its preferred leader. */
 @Timeout(120)
-class FirstLeaderTest {
-    private static final int MANY = 1_000;
+class PreferredLeaderTest {
+    private static final int CONSECUTIVE_WRITES = 1_000;
 
     @TempDir Path dir;
 
     @Test
-    void staysWithThoseThatAreThere() {
+    void acceptsWritesWhenPreferredLeaderIsDown() {
         try (TestStores stores = new TestStores(dir, 1, 2, 3)) {
-            stores.start(1); // a member, of no use alone
+            stores.start(1); // registers, but has no quorum
             stores.stop(1);
             stores.start(2);
             stores.start(3);
 
-            // Between two attempts to hand over there is time for one or two.
-            await().atMost(TestStores.DEADLINE).until(() -> takesWrites(stores.leader(), MANY));
+            // Only one or two writes would fit between repeated transfer attempts.
+            await().atMost(TestStores.DEADLINE)
+                    .until(() -> acceptsWrites(stores.leader(), CONSECUTIVE_WRITES));
         }
     }
 
-    private static boolean takesWrites(RegionPeer leader, int inARow) {
+    private static boolean acceptsWrites(RegionPeer leader, int count) {
         try {
-            for (int i = 0; i < inARow; i++) {
+            for (int i = 0; i < count; i++) {
                 Bytes key = Bytes.utf8("k" + i);
                 leader.propose(new RaftCommand.Write(new Command.RawPut(key, key))).join();
             }

@@ -19,30 +19,30 @@ import java.time.Duration;
 import java.util.List;
 import java.util.function.Consumer;
 
-/** A store that leads its only region, served over a real socket, and a connection to it. */
-final class ServedStore implements AutoCloseable {
+/** A single-region store that is served over a real socket, with a client channel to it. */
+final class GrpcStoreFixture implements AutoCloseable {
     private final StoreNode node;
     private final KvService service;
     private final RpcServer server;
     private final ManagedChannel channel;
 
-    ServedStore(Path dataDir, ReadLimits limits, Consumer<Throwable> onFatal) {
+    GrpcStoreFixture(Path dataDir, ReadLimits limits, Consumer<Throwable> onFatal) {
         this(dataDir, StoreOptions.defaults(), limits, onFatal);
     }
 
-    ServedStore(
+    GrpcStoreFixture(
             Path dataDir, StoreOptions options, ReadLimits limits, Consumer<Throwable> onFatal) {
         this(dataDir, new FakePdClient(), options, limits, onFatal);
     }
 
-    ServedStore(
+    GrpcStoreFixture(
             Path dataDir,
-            FakePdClient placement,
+            FakePdClient pd,
             StoreOptions options,
             ReadLimits limits,
             Consumer<Throwable> onFatal) {
         node = StoreNode.open(dataDir, options.withReadLimits(limits), onFatal);
-        node.join(placement, "127.0.0.1:1");
+        node.join(pd, "127.0.0.1:1");
         node.start();
         assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
         EventLoops loops = new EventLoops();
@@ -77,7 +77,7 @@ final class ServedStore implements AutoCloseable {
         return channel;
     }
 
-    /** The region, as it is now. */
+    /** Returns a request context with the region's current epoch. */
     RegionContext context() {
         Region region = node.regions().iterator().next().descriptor();
         return RegionContext.newBuilder()
