@@ -22,7 +22,7 @@ public final class CrashImage {
                 delete(to);
                 before = sizes(from);
                 for (Path file : before.keySet()) {
-                    copyIfThere(file, to.resolve(from.relativize(file)));
+                    copyIfExists(file, to.resolve(from.relativize(file)));
                 }
             } while (!sizes(from).equals(before));
         } catch (IOException e) {
@@ -30,7 +30,7 @@ public final class CrashImage {
         }
     }
 
-    private static void copyIfThere(Path from, Path to) throws IOException {
+    private static void copyIfExists(Path from, Path to) throws IOException {
         try {
             Files.copy(from, to);
         } catch (NoSuchFileException e) {
@@ -38,23 +38,23 @@ public final class CrashImage {
         }
     }
 
-    private static Map<Path, Long> sizes(Path folder) throws IOException {
+    private static Map<Path, Long> sizes(Path directory) throws IOException {
         Map<Path, Long> sizes = new TreeMap<>(); // a directory sorts before its files
-        try (Stream<Path> files = Files.walk(folder)) {
+        try (Stream<Path> files = Files.walk(directory)) {
             for (Path file : files.toList()) {
                 sizes.put(file, Files.isRegularFile(file) ? Files.size(file) : 0);
             }
         } catch (UncheckedIOException | NoSuchFileException e) {
-            return sizes(folder); // a file was deleted during the walk
+            return sizes(directory); // a file was deleted during the walk
         }
         return sizes;
     }
 
-    public static void delete(Path folder) {
-        if (!Files.exists(folder)) {
+    public static void delete(Path directory) {
+        if (!Files.exists(directory)) {
             return;
         }
-        try (Stream<Path> files = Files.walk(folder)) {
+        try (Stream<Path> files = Files.walk(directory)) {
             for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
                 Files.delete(file);
             }

@@ -109,7 +109,9 @@ final class MetadataStore implements HighWaterMarkStore {
     public void persist(long bound) {
         writeLock.lock();
         try (StorageBatch batch = engine.newBatch(RegionId.STORE)) {
-            engine.checkFolder(); // Checked here because this runs about once per second.
+            engine
+                    .checkDirectoryNotReplaced(); // Checked here because this runs about once per
+                                                  // second.
             write(batch, List.of(MetadataCodec.tsoHighWaterMark(bound)));
         } catch (DataCorruptionException e) {
             onFatal.accept(e);

@@ -2,9 +2,11 @@ package io.flaredb.storage;
 
 import org.jspecify.annotations.Nullable;
 
-/** Stored bytes are not what was written. Nothing is served from them; restore a backup. */
+/** Thrown when stored data is corrupt. Corrupt data is never served; restore a backup. */
 public final class DataCorruptionException extends StorageException {
-    /** For records whose contents only their owner can judge, such as a region's descriptor. */
+    /**
+     * Public so that the owners of opaque data, such as region descriptors, can report corruption.
+     */
     public DataCorruptionException(String message, @Nullable Throwable cause) {
         super(message, cause);
     }

@@ -3,8 +3,9 @@ package io.flaredb.storage;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The data folder cannot be used as it is: not a directory, not accessible, foreign files, an
- * unknown column family, another role, a newer format. It is left as it was.
+ * Thrown when the data directory cannot be used: the path is not an accessible directory, or it has
+ * unrelated files, an unknown column family, a different role or an unsupported format. The
+ * directory is not modified.
  */
 public final class DataDirectoryUnusableException extends StorageException {
     public DataDirectoryUnusableException(String message, @Nullable Throwable cause) {

@@ -5,85 +5,85 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Places at which a test can end the process at once, as losing it would: between two steps that a
- * crash must not come between unnoticed. Off unless the JVM is started with the system property
- * {@value #PROPERTY}, for example {@code -Dflaredb.crash=LOG_APPENDED:3}, which ends it when it
- * comes to that point the third time.
+ * The points at which a test can halt the process to simulate a crash between two steps. Fail
+ * points are disabled unless the system property {@value #PROPERTY} is set. For example, {@code
+ * -Dflaredb.crash=LOG_APPENDED:3} halts the JVM the third time it reaches that point.
  *
- * <p>When off, {@link #reached()} compares a constant with null, which the compiler drops.
+ * <p>When they are disabled, {@link #reached()} is a null check on a constant, which the JIT
+ * compiler removes.
  */
 public enum FailPoint {
-    /** Entries are to be written to a region's log. */
+    /** Before entries are appended to a region's Raft log. */
     LOG_APPENDING,
-    /** They are durable, and nobody knows yet. */
+    /** After the entries are durable, before they are acknowledged. */
     LOG_APPENDED,
-    /** What entries came to is to be written to the records. */
+    /** Before the effects of applied entries are committed to storage. */
     APPLYING,
-    /** It is, in memory. */
+    /** After the effects are committed in memory. */
     APPLIED,
-    /** All entries at hand are applied, those who proposed them don't know yet. */
+    /** After a batch of entries is applied, before the responses are sent. */
     RESPONDING,
-    /** Records are to be brought to disk. */
+    /** Before the memtables are flushed. */
     FLUSHING,
-    /** They are there. */
+    /** After the memtables are flushed. */
     FLUSHED,
-    /** A region's snapshot is noted, its log not cut yet. */
-    SNAPSHOT_NOTED,
-    /** A log is to be cut at its beginning. */
-    LOG_CUTTING,
-    /** It is. */
-    LOG_CUT,
+    /** After a region's snapshot metadata is saved, before its log is compacted. */
+    SNAPSHOT_SAVED,
+    /** Before a log prefix is truncated. */
+    LOG_COMPACTING,
+    /** After a log prefix is truncated. */
+    LOG_COMPACTED,
 
-    /** A region's records are to be copied for another store. */
+    /** Before a region's data is exported for a snapshot. */
     EXPORTING,
-    /** Of its files those of raw records are sent. */
+    /** After the SST files of the raw column family are sent, before the others. */
     HALF_SENT,
-    /** The first piece of another store's records is here. */
+    /** After the first chunk of a snapshot is received. */
     RECEIVING,
 
-    /** All of another store's records are here, nothing of the replica is touched. */
+    /** After the whole snapshot is received, before the replica is modified. */
     INSTALL_FETCHED,
-    /** The replica is marked as being installed. */
+    /** After the install state is persisted. */
     INSTALL_MARKED,
-    /** Its own records are gone. */
+    /** After the replica's old data is deleted. */
     INSTALL_CLEARED,
-    /** Only the new raw records are there. */
+    /** After only the raw column family is ingested. */
     INSTALL_HALF_INGESTED,
-    /** All new records are there, the applied index is not. */
+    /** After all SST files are ingested, before the applied index is written. */
     INSTALL_INGESTED,
-    /** The applied index is there, in memory. */
+    /** After the applied index is written in memory. */
     INSTALL_COMMITTED,
-    /** All is on disk, the mark is still there. */
+    /** After the flush, before the install state is cleared. */
     INSTALL_FLUSHED,
-    /** The mark is gone. */
+    /** After the install state is cleared. */
     INSTALLED,
 
-    /** A replica is about to be made. */
+    /** Before a replica is created. */
     CREATING,
-    /** Its descriptor is durable, it does not run yet. */
+    /** After the new replica's descriptor is durable, before the replica starts. */
     CREATED,
 
-    /** A replica that is to be removed has stopped and is marked. */
+    /** After a removed replica has stopped and its tombstone state is persisted. */
     DESTROY_MARKED,
-    /** Its records are gone, in memory. */
+    /** After the replica's data is deleted in memory. */
     DESTROY_CLEARED,
-    /** Its records are gone on disk. */
+    /** After the deletion is flushed. */
     DESTROY_FLUSHED,
-    /** Its log is gone. */
+    /** After the replica's Raft log is deleted. */
     DESTROY_LOG_RESET,
-    /** Nothing of it is left. */
+    /** After the replica is completely destroyed. */
     DESTROYED;
 
-    /** Names the point and how many times it is to be reached: {@code NAME} or {@code NAME:N}. */
+    /** The system property that selects a fail point: {@code NAME}, or {@code NAME:N} for hit N. */
     public static final String PROPERTY = "flaredb.crash";
 
-    /** What the process ends with, so that it cannot be taken for another failure. */
+    /** The exit code of a process halted by a fail point. No other failure uses it. */
     public static final int EXIT_CODE = 99;
 
-    private static final @Nullable Armed ARMED = Armed.by(System.getProperty(PROPERTY));
+    private static final @Nullable Armed ARMED = Armed.parse(System.getProperty(PROPERTY));
 
-    private record Armed(FailPoint point, AtomicLong left) {
-        static @Nullable Armed by(@Nullable String text) {
+    private record Armed(FailPoint point, AtomicLong remainingHits) {
+        static @Nullable Armed parse(@Nullable String text) {
             if (text == null) {
                 return null;
             }
@@ -95,21 +95,23 @@ public enum FailPoint {
                         new AtomicLong(colon < 0 ? 1 : Long.parseLong(text.substring(colon + 1))));
             } catch (IllegalArgumentException e) {
                 throw new IllegalArgumentException(
-                        "%s is %s: allowed are NAME and NAME:N with N from 1 and NAME of %s"
+                        "%s is %s; it must be NAME or NAME:N, where N is at least 1 and NAME is one of %s"
                                 .formatted(PROPERTY, text, Arrays.toString(values())),
                         e);
             }
         }
     }
 
-    /** Ends the process if it was started for that. Nothing is closed, flushed or handed over. */
+    /**
+     * Halts the JVM if this fail point is triggered. No shutdown hook runs and nothing is flushed.
+     */
     public void reached() {
-        if (ARMED != null && ARMED.point == this && ARMED.left.decrementAndGet() == 0) {
+        if (ARMED != null && ARMED.point == this && ARMED.remainingHits.decrementAndGet() == 0) {
             Runtime.getRuntime().halt(EXIT_CODE);
         }
     }
 
-    /** The property's value with which a process ends here, the {@code occurrence}th time. */
+    /** Returns the property value that halts a process at the given hit of this fail point. */
     public String at(int occurrence) {
         return name() + ":" + occurrence;
     }

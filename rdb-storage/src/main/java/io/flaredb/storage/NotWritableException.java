@@ -3,8 +3,8 @@ package io.flaredb.storage;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A write was refused up front and surely had no effect: an earlier one failed and the disk cannot
- * be written yet. The message says why. Worth trying again: writes resume without a restart.
+ * Thrown when a write is rejected because the disk is not writable, for example after an earlier
+ * write failed. The write had no effect and can be retried. The message gives the reason.
  */
 public final class NotWritableException extends StorageException {
     public NotWritableException(String message, @Nullable Throwable cause) {

@@ -2,5 +2,5 @@ package io.flaredb.storage;
 
 import io.flaredb.bytes.Bytes;
 
-/** A raw record. */
+/** A key-value entry in the raw key space. */
 public record RawEntry(Bytes key, Bytes value) {}

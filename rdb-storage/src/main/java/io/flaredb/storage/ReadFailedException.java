@@ -2,7 +2,7 @@ package io.flaredb.storage;
 
 import org.jspecify.annotations.Nullable;
 
-/** The disk could not be read (an I/O error, not wrong bytes). */
+/** Thrown when a read fails with an I/O error, as opposed to finding corrupt data. */
 public final class ReadFailedException extends StorageException {
     public ReadFailedException(String message, @Nullable Throwable cause) {
         super(message, cause);

@@ -1,12 +1,12 @@
 package io.flaredb.storage;
 
 /**
- * Names a region. Unsigned; 0 is no region of user data but the store itself.
+ * Identifies a region. ID 0 is reserved for the store itself.
  *
- * @param value as given out by the placement driver, never reused
+ * @param value unsigned; allocated by the placement driver and never reused
  */
 public record RegionId(long value) implements Comparable<RegionId> {
-    /** What belongs to the whole store or placement driver, not to a region. */
+    /** The ID for data that belongs to the whole store or placement driver, not to a region. */
     public static final RegionId STORE = new RegionId(0);
 
     @Override

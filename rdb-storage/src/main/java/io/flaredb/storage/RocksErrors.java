@@ -5,35 +5,35 @@ import org.jspecify.annotations.Nullable;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.Status;
 
-/** Says in our words what RocksDB reports. */
+/** Maps RocksDB errors to {@link StorageException} and {@link DiskWriteException}. */
 public final class RocksErrors {
     private RocksErrors() {}
 
-    public static StorageException onOpen(Path folder, RocksDBException e) {
+    public static StorageException onOpen(Path directory, RocksDBException e) {
         if (isCorruption(e)) {
-            return corruption(folder, e);
+            return corruption(directory, e);
         }
         return new DataDirectoryUnusableException(
-                "data directory " + folder + " cannot be opened: " + reason(e), e);
+                "data directory " + directory + " cannot be opened: " + reason(e), e);
     }
 
-    public static StorageException onRead(Path folder, RocksDBException e) {
+    public static StorageException onRead(Path directory, RocksDBException e) {
         if (isCorruption(e)) {
-            return corruption(folder, e);
+            return corruption(directory, e);
         }
         return new ReadFailedException(
-                "data directory " + folder + " cannot be read: " + reason(e), e);
+                "data directory " + directory + " cannot be read: " + reason(e), e);
     }
 
-    public static StorageException onWrite(Path folder, RocksDBException e) {
+    public static StorageException onWrite(Path directory, RocksDBException e) {
         if (isStall(e)) {
             return new NotWritableException(
                     "data directory "
-                            + folder
+                            + directory
                             + " is not writable: flushing or compacting has failed",
                     e);
         }
-        return asDiskWrite(e).toStorageException(folder);
+        return asDiskWrite(e).toStorageException(directory);
     }
 
     /** Converts a failed write or fsync into the exception that all Raft log engines throw. */
@@ -51,19 +51,19 @@ public final class RocksErrors {
         return e.getStatus() != null && e.getStatus().getSubCode() == Status.SubCode.NoSpace;
     }
 
-    /** Whether nothing was written since the write would have had to wait. */
+    /** Returns whether RocksDB rejected a write because of a write stall. Nothing was written. */
     public static boolean isStall(RocksDBException e) {
         return code(e) == Status.Code.Incomplete;
     }
 
-    /** For people. */
+    /** Returns a short description for error messages. */
     public static String reason(RocksDBException e) {
         return isDiskFull(e) ? "disk full" : String.valueOf(e.getMessage());
     }
 
-    private static DataCorruptionException corruption(Path folder, RocksDBException e) {
+    private static DataCorruptionException corruption(Path directory, RocksDBException e) {
         return new DataCorruptionException(
-                "data directory " + folder + " is corrupt: " + e.getMessage(), e);
+                "data directory " + directory + " is corrupt: " + e.getMessage(), e);
     }
 
     private static Status.@Nullable Code code(RocksDBException e) {

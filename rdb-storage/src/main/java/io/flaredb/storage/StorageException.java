@@ -2,12 +2,12 @@ package io.flaredb.storage;
 
 import org.jspecify.annotations.Nullable;
 
-/** What can go wrong with a data folder and the disk under it. The message names the folder. */
+/** The base class for failures of a data directory or its disk. */
 public abstract sealed class StorageException extends RuntimeException
         permits DataCorruptionException,
                 DataDirectoryInUseException,
                 DataDirectoryUnusableException,
-                NoMemoryException,
+                CacheAllocationException,
                 NotWritableException,
                 ReadFailedException,
                 WriteFailedException {

@@ -1,45 +1,45 @@
 package io.flaredb.storage;
 
 import com.sun.management.OperatingSystemMXBean;
-import io.flaredb.storage.buffer.WriteBuffer;
 import java.lang.management.ManagementFactory;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How a storage engine uses memory.
+ * The memory sizes and the Raft log engine of a storage engine.
  *
- * @param blockCacheBytes uncompressed blocks, indexes and filters kept in memory, for all column
- *     families together; 1 MiB to 1 TiB
- * @param recordCacheBytes small records kept in memory beside, so that RocksDB need not search for
- *     them; outside the heap, taken when the engine is opened; 0: none, or 1 MiB to 1 TiB
- * @param writeBufferBytes unflushed writes held per column family before they are flushed; 64 KiB
- *     to 4 GiB
+ * @param blockCacheBytes the size of the block cache, which holds the uncompressed blocks, indexes
+ *     and filters of all column families; between 1 MiB and 1 TiB
+ * @param rowCacheBytes the size of the off-heap row cache for small entries, allocated when the
+ *     engine opens; between 1 MiB and 1 TiB, or 0 to disable it
+ * @param writeBufferBytes the size of one memtable of each column family; between 64 KiB and 4 GiB
  * @param raftLogEngine the Raft log engine of a new data directory, which must match that of an
  *     existing one; null selects the recorded engine, or {@link RaftLogEngine#ROCKSDB} for a new
  *     directory
  */
 public record StorageOptions(
         long blockCacheBytes,
-        long recordCacheBytes,
+        long rowCacheBytes,
         long writeBufferBytes,
         @Nullable RaftLogEngine raftLogEngine) {
     private static final long KIB = 1024;
     private static final long MIB = 1024 * KIB;
     private static final long GIB = 1024 * MIB;
 
-    /** Of a write buffer: with a larger one fewer records are in RocksDB twice. */
-    private static final int PENDING_SHARE = 2;
+    /**
+     * Limits the drain threshold to half a memtable. A higher threshold absorbs more overwrites.
+     */
+    private static final int MEMTABLE_DIVISOR = 2;
 
-    /** Of the heap: while RocksDB takes nothing, there may be six times as much. */
-    private static final int PENDING_HEAP_SHARE = 32;
+    /** Limits it to 1/32 of the heap. During a write stall the buffer can use six times as much. */
+    private static final int HEAP_DIVISOR = 32;
 
-    /** What has waited, up to twice as much, goes to RocksDB in one array. */
-    private static final long MOST_PENDING_BYTES = 256 * MIB;
+    /** A drain encodes up to twice the threshold into a single array. */
+    private static final long MAX_DRAIN_THRESHOLD_BYTES = 256 * MIB;
 
     public StorageOptions {
         check("storage.block-cache-bytes", blockCacheBytes, MIB, 1024 * GIB);
-        if (recordCacheBytes != 0) {
-            check("storage.record-cache-bytes", recordCacheBytes, "0, ", MIB, 1024 * GIB);
+        if (rowCacheBytes != 0) {
+            check("storage.row-cache-bytes", rowCacheBytes, "0 or between ", MIB, 1024 * GIB);
         }
         check("storage.write-buffer-bytes", writeBufferBytes, 64 * KIB, 4 * GIB);
     }
@@ -51,17 +51,17 @@ public record StorageOptions(
 
     /** Returns a copy with a different {@link #raftLogEngine}. */
     public StorageOptions withRaftLogEngine(@Nullable RaftLogEngine engine) {
-        return new StorageOptions(blockCacheBytes, recordCacheBytes, writeBufferBytes, engine);
+        return new StorageOptions(blockCacheBytes, rowCacheBytes, writeBufferBytes, engine);
     }
 
-    /** 128 MiB for blocks, 64 MiB for records, write buffers of 32 MiB. */
+    /** Returns a 128 MiB block cache, a 64 MiB row cache and 32 MiB memtables. */
     public static StorageOptions defaults() {
         return new StorageOptions(128 * MIB, 64 * MIB, 32 * MIB);
     }
 
     /**
-     * The same, less on a machine, or in a container, with less than 2 GiB: in proportion to what
-     * it has.
+     * Returns the defaults, scaled down proportionally if the machine or container has less than 2
+     * GiB of memory.
      */
     public static StorageOptions ofThisMachine() {
         return ofMachine(
@@ -70,29 +70,29 @@ public record StorageOptions(
     }
 
     static StorageOptions ofMachine(long machineBytes) {
-        StorageOptions usual = defaults();
+        StorageOptions defaults = defaults();
         double share = Math.min(1, machineBytes / (2.0 * GIB));
         return new StorageOptions(
-                Math.max(MIB, (long) (usual.blockCacheBytes * share)),
-                Math.max(MIB, (long) (usual.recordCacheBytes * share)),
-                Math.max(MIB, (long) (usual.writeBufferBytes * share)));
+                Math.max(MIB, (long) (defaults.blockCacheBytes * share)),
+                Math.max(MIB, (long) (defaults.rowCacheBytes * share)),
+                Math.max(MIB, (long) (defaults.writeBufferBytes * share)));
     }
 
-    /** From how many bytes on {@link WriteBuffer} go to RocksDB. */
-    public long pendingBytes(long heapBytes) {
+    /** Returns the size at which the write buffer is drained to RocksDB. */
+    public long drainThresholdBytes(long heapBytes) {
         return Math.min(
-                writeBufferBytes / PENDING_SHARE,
-                Math.min(heapBytes / PENDING_HEAP_SHARE, MOST_PENDING_BYTES));
+                writeBufferBytes / MEMTABLE_DIVISOR,
+                Math.min(heapBytes / HEAP_DIVISOR, MAX_DRAIN_THRESHOLD_BYTES));
     }
 
     private static void check(String key, long value, long min, long max) {
-        check(key, value, "", min, max);
+        check(key, value, "between ", min, max);
     }
 
-    private static void check(String key, long value, String others, long min, long max) {
+    private static void check(String key, long value, String prefix, long min, long max) {
         if (value < min || value > max) {
             throw new IllegalArgumentException(
-                    key + " is " + value + ": allowed are " + others + min + " to " + max);
+                    key + " is " + value + "; it must be " + prefix + min + " and " + max);
         }
     }
 }

@@ -1,10 +1,10 @@
 package io.flaredb.storage;
 
 /**
- * How much space there is and how much is taken.
+ * The disk usage of a storage engine.
  *
- * @param tableBytes flushed data on disk
- * @param diskBytes size of the data folder's disk
- * @param freeDiskBytes what the data folder's disk has left for this process
+ * @param sstBytes the total size of the live SST files
+ * @param diskBytes the capacity of the data directory's disk
+ * @param freeDiskBytes the space on that disk that is available to this process
  */
-public record StorageStats(long tableBytes, long diskBytes, long freeDiskBytes) {}
+public record StorageStats(long sstBytes, long diskBytes, long freeDiskBytes) {}

@@ -19,14 +19,14 @@ import org.rocksdb.RocksDBException;
 import org.rocksdb.RocksIterator;
 import org.rocksdb.WriteBatch;
 
-/** A closed store's RocksDB, changed behind the engine's back. */
+/** Reads and modifies the RocksDB instance of a closed store, bypassing the storage engine. */
 public final class RawStore {
     private RawStore() {}
 
     public static void put(Path dir, ColumnFamily family, Bytes key, byte[] value) {
-        try (DataDirectory folder = DataDirectory.lock(dir);
+        try (DataDirectory directory = DataDirectory.lock(dir);
                 RocksStore database =
-                        RocksStore.open(folder, StorageOptions.defaults(), new RowCache(0));
+                        RocksStore.open(directory, StorageOptions.defaults(), new RowCache(0));
                 WriteBatch batch = new WriteBatch()) {
             batch.put(database.handle(family), key.unsafeArray(), value);
             database.write(batch);
@@ -36,25 +36,25 @@ public final class RawStore {
     }
 
     public static byte @Nullable [] get(Path dir, ColumnFamily family, Bytes key) {
-        try (DataDirectory folder = DataDirectory.lock(dir);
+        try (DataDirectory directory = DataDirectory.lock(dir);
                 RocksStore database =
-                        RocksStore.open(folder, StorageOptions.defaults(), new RowCache(0))) {
+                        RocksStore.open(directory, StorageOptions.defaults(), new RowCache(0))) {
             return database.get(family, key.unsafeArray());
         }
     }
 
-    /** All keys of a column family in order. */
+    /** Returns all keys of a column family, in order. */
     public static List<byte[]> keys(Path dir, ColumnFamily family) {
         List<byte[]> keys = new ArrayList<>();
-        try (DataDirectory folder = DataDirectory.lock(dir);
+        try (DataDirectory directory = DataDirectory.lock(dir);
                 RocksStore database =
-                        RocksStore.open(folder, StorageOptions.defaults(), new RowCache(0));
+                        RocksStore.open(directory, StorageOptions.defaults(), new RowCache(0));
                 ReadOptions options = new ReadOptions();
-                RocksIterator records = database.iterator(family, options)) {
-            for (records.seekToFirst(); records.isValid(); records.next()) {
-                keys.add(records.key());
+                RocksIterator iterator = database.iterator(family, options)) {
+            for (iterator.seekToFirst(); iterator.isValid(); iterator.next()) {
+                keys.add(iterator.key());
             }
-            database.checkEnd(records);
+            database.checkEnd(iterator);
         }
         return keys;
     }

@@ -57,7 +57,7 @@ public final class SmallDisk implements AutoCloseable {
     }
 
     /** Deletes the files that {@link #fillUpTo} wrote. */
-    public void makeRoom() throws IOException {
+    public void freeSpace() throws IOException {
         try (var ballast = Files.newDirectoryStream(mountPoint, "ballast*")) {
             for (Path file : ballast) {
                 Files.delete(file);

@@ -7,9 +7,9 @@ import org.junit.jupiter.api.Test;
 
 final class StorageOptionsTest {
     @Test
-    void letsFewerRecordsWaitInASmallHeap() {
-        assertThat(StorageOptions.defaults().pendingBytes(8L << 30)).isEqualTo(16 << 20);
-        assertThat(StorageOptions.defaults().pendingBytes(128 << 20)).isEqualTo(4 << 20);
+    void lowersDrainThresholdForSmallHeap() {
+        assertThat(StorageOptions.defaults().drainThresholdBytes(8L << 30)).isEqualTo(16 << 20);
+        assertThat(StorageOptions.defaults().drainThresholdBytes(128 << 20)).isEqualTo(4 << 20);
     }
 
     @Test
@@ -19,7 +19,7 @@ final class StorageOptionsTest {
     }
 
     @Test
-    void takesLessOfASmallMachine() {
+    void scalesDefaultsDownOnSmallMachine() {
         assertThat(StorageOptions.ofMachine(64L << 30)).isEqualTo(StorageOptions.defaults());
         assertThat(StorageOptions.ofMachine(256 << 20))
                 .isEqualTo(new StorageOptions(16 << 20, 8 << 20, 4 << 20));
@@ -28,17 +28,20 @@ final class StorageOptionsTest {
     }
 
     @Test
-    void namesTheKeyTheValueAndWhatIsAllowed() {
+    void errorNamesOptionValueAndValidRange() {
         assertThatThrownBy(() -> new StorageOptions(1, 0, 1 << 20))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessage("storage.block-cache-bytes is 1: allowed are 1048576 to 1099511627776");
+                .hasMessage(
+                        "storage.block-cache-bytes is 1; it must be between 1048576 and 1099511627776");
         assertThatThrownBy(() -> new StorageOptions(1 << 20, 1, 1 << 20))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage(
-                        "storage.record-cache-bytes is 1: allowed are 0, 1048576 to 1099511627776");
+                        "storage.row-cache-bytes is 1; it must be 0 or between"
+                                + " 1048576 and 1099511627776");
         assertThatThrownBy(() -> new StorageOptions(1 << 20, 0, 5L << 30))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage(
-                        "storage.write-buffer-bytes is 5368709120: allowed are 65536 to 4294967296");
+                        "storage.write-buffer-bytes is 5368709120; it must be between"
+                                + " 65536 and 4294967296");
     }
 }

@@ -55,7 +55,7 @@ public final class StorageFlags {
     /** Returns these options as arguments for a child process. */
     public List<String> arguments() {
         StorageOptions options = storage();
-        long rowCache = options.recordCacheBytes();
+        long rowCache = options.rowCacheBytes();
         List<String> arguments =
                 new ArrayList<>(
                         List.of(
@@ -75,7 +75,7 @@ public final class StorageFlags {
         StorageOptions defaults = StorageOptions.ofThisMachine();
         return new StorageOptions(
                 blockCacheBytes == null ? defaults.blockCacheBytes() : blockCacheBytes,
-                rowCacheBytes == null ? defaults.recordCacheBytes() : rowCacheBytes,
+                rowCacheBytes == null ? defaults.rowCacheBytes() : rowCacheBytes,
                 writeBufferBytes == null ? defaults.writeBufferBytes() : writeBufferBytes,
                 raftLogEngine);
     }

@@ -43,9 +43,9 @@ final class CrashPlan {
             case RECEIVING -> 1 + random.nextInt(5);
             case FLUSHING,
                     FLUSHED,
-                    SNAPSHOT_NOTED,
-                    LOG_CUTTING,
-                    LOG_CUT,
+                    SNAPSHOT_SAVED,
+                    LOG_COMPACTING,
+                    LOG_COMPACTED,
                     EXPORTING,
                     HALF_SENT,
                     INSTALL_FETCHED,

@@ -37,13 +37,13 @@ class CrashPointIT {
                     FailPoint.RESPONDING,
                     FailPoint.FLUSHING,
                     FailPoint.FLUSHED,
-                    FailPoint.SNAPSHOT_NOTED,
-                    FailPoint.LOG_CUTTING,
-                    FailPoint.LOG_CUT);
+                    FailPoint.SNAPSHOT_SAVED,
+                    FailPoint.LOG_COMPACTING,
+                    FailPoint.LOG_COMPACTED);
 
     /** The crash points that a server reaches only during log compaction. */
     private static final Set<FailPoint> COMPACTING =
-            EnumSet.range(FailPoint.FLUSHING, FailPoint.LOG_CUT);
+            EnumSet.range(FailPoint.FLUSHING, FailPoint.LOG_COMPACTED);
 
     private static final List<FailPoint> SENDING =
             List.of(FailPoint.EXPORTING, FailPoint.HALF_SENT);

@@ -80,7 +80,7 @@ class DataDirectoryIT {
 
         assertThat(pd.exitCode()).as(pd.toString()).isEqualTo(1);
         assertThat(pd.stderr())
-                .contains("data directory " + data + " cannot be opened: RocksDB's native code")
+                .contains("data directory " + data + " cannot be opened: RocksDB's native library")
                 .contains("ROCKSDB_SHAREDLIB_DIR");
     }
 

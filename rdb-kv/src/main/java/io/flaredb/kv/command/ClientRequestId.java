@@ -1,40 +1,42 @@
 package io.flaredb.kv.command;
 
 /**
- * Names one write, so that a repeat of it is told from a new one.
+ * Identifies one idempotent write, so that a retry can be distinguished from a new write.
  *
- * @param clientId random, drawn for each session; any bits
- * @param sessionStartMillis when the session began, by the client's clock; puts sessions in the
- *     order in which they may be forgotten, 0 to {@link #MAX_SESSION_START_MILLIS}
- * @param sequence of the write within its session, from 1
- * @param lowestInFlight the lowest sequence of the session that may come again, at most {@code
- *     sequence}; what is below is forgotten
+ * @param clientId a random value chosen for each session; any value is valid
+ * @param sessionStartMillis the session's start time by the client's clock, between 0 and {@link
+ *     #MAX_SESSION_START_MILLIS}. It distinguishes expired sessions from new ones
+ * @param sequence the write's sequence number within its session, starting at 1
+ * @param lowestInFlight the lowest sequence number that the client may still retry, at most {@code
+ *     sequence}. The results of lower sequence numbers are discarded
  */
 public record ClientRequestId(
         long clientId, long sessionStartMillis, long sequence, long lowestInFlight) {
-    /** Far behind every clock, and far from overflow. */
+    /**
+     * The maximum session start time. It exceeds any real clock and leaves a margin for overflow.
+     */
     public static final long MAX_SESSION_START_MILLIS = 1L << 62;
 
     public ClientRequestId {
         if (sequence < 1) {
             throw new IllegalArgumentException(
-                    "sequence of the request id is "
+                    "request ID sequence is "
                             + Long.toUnsignedString(sequence)
-                            + ": allowed are 1 to "
+                            + "; it must be between 1 and "
                             + Long.MAX_VALUE);
         }
         if (lowestInFlight < 0 || lowestInFlight > sequence) {
             throw new IllegalArgumentException(
-                    "lowest sequence in flight of the request id is "
+                    "request ID lowest in-flight sequence is "
                             + Long.toUnsignedString(lowestInFlight)
-                            + ": allowed are 0 to its sequence, "
+                            + "; it must be between 0 and the request's sequence, "
                             + sequence);
         }
         if (sessionStartMillis < 0 || sessionStartMillis > MAX_SESSION_START_MILLIS) {
             throw new IllegalArgumentException(
-                    "session start of the request id is "
+                    "request ID session start is "
                             + Long.toUnsignedString(sessionStartMillis)
-                            + " ms: allowed are 0 to "
+                            + " ms; it must be between 0 and "
                             + MAX_SESSION_START_MILLIS);
         }
     }

@@ -6,35 +6,34 @@ import java.util.function.ObjLongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a session remembers of {@value #SEQUENCES} consecutive sequences. It is stored as one
- * record: a put into RocksDB's memory costs about the same however little is in it, and the writes
- * of a batch are mostly neighbours.
+ * Holds the results of {@value #SEQUENCES} consecutive sequence numbers of one session. A block is
+ * stored as one RocksDB entry, because the cost of a memtable insert hardly depends on its size and
+ * the writes of a batch usually have adjacent sequence numbers.
  *
  * <pre>
- * [block u64] n x ([sequence - block x 16, u8][length u32][outcome, see OutcomeCodec])
+ * [block u64] n x ([sequence - block x 16, u8][length u32][result, see ResultCodec])
  * </pre>
  *
- * <p>A block is the sequence divided by {@value #SEQUENCES}. It is written as a whole, from what is
- * in memory at the end of a batch. So it holds less than one written before only by what does not
- * count any more.
+ * <p>The block number is the sequence number divided by {@value #SEQUENCES}. The whole block is
+ * written from memory at the end of a batch, so rewriting it drops only expired results.
  */
 final class ResultBlock {
     static final int SEQUENCES = 16;
 
     /**
-     * Places for the blocks of a session. One more than fill the window, which begins in the midst
-     * of a block: so two blocks that both hold outcomes in the window never have the same place.
+     * The number of storage slots for the blocks of a session. The window can start in the middle
+     * of a block, so one extra slot ensures that two live blocks never share a slot.
      */
-    static final int PLACES = SessionTable.WINDOW / SEQUENCES + 1;
+    static final int SLOTS = SessionTable.WINDOW / SEQUENCES + 1;
 
-    private static final int HEADER_BYTES = 1 + Integer.BYTES; // of a stored outcome
+    private static final int HEADER_BYTES = 1 + Integer.BYTES; // per stored result
 
-    /** About what an outcome takes in memory besides itself. */
+    /** The approximate heap overhead of one result. */
     private static final int OVERHEAD_BYTES = 80;
 
     private final long number;
-    private final byte[] @Nullable [] outcomes = new byte[SEQUENCES][]; // null: not remembered
-    private int forgotten; // so many from the first on
+    private final byte[] @Nullable [] outcomes = new byte[SEQUENCES][]; // null: no result
+    private int expiredCount; // the number of leading results that have expired
     private int size;
     private int outcomeBytes;
 
@@ -50,8 +49,8 @@ final class ResultBlock {
         return (int) (sequence % SEQUENCES);
     }
 
-    static int place(long block) {
-        return (int) (block % PLACES);
+    static int slot(long block) {
+        return (int) (block % SLOTS);
     }
 
     long number() {
@@ -66,13 +65,13 @@ final class ResultBlock {
         return size == 0;
     }
 
-    /** About how much memory the outcomes take. */
+    /** Returns the approximate heap size of the results. */
     long bytes() {
         return outcomeBytes + (long) size * OVERHEAD_BYTES;
     }
 
-    /** The lowest sequence that is remembered, if any is. */
-    long eldest() {
+    /** Returns the lowest sequence number that has a result. The block must not be empty. */
+    long lowestSequence() {
         int offset = 0;
         while (outcomes[offset] == null && offset < SEQUENCES - 1) {
             offset++;
@@ -84,15 +83,15 @@ final class ResultBlock {
         return outcomes[offset(sequence)];
     }
 
-    void remember(long sequence, byte[] outcome) {
+    void put(long sequence, byte[] outcome) {
         set(offset(sequence), outcome);
     }
 
-    /** For good: nothing below may be remembered afterwards. */
-    void forgetBelow(long sequence) {
+    /** Discards the results below {@code sequence}. None may be added below it afterwards. */
+    void expireBelow(long sequence) {
         long end = Math.min(SEQUENCES, sequence - number * SEQUENCES);
-        for (; forgotten < end; forgotten++) {
-            set(forgotten, null);
+        for (; expiredCount < end; expiredCount++) {
+            set(expiredCount, null);
         }
     }
 
@@ -109,7 +108,7 @@ final class ResultBlock {
         outcomes[offset] = outcome;
     }
 
-    /** In ascending order. */
+    /** Visits the results in ascending sequence order. */
     void forEach(ObjLongConsumer<byte[]> each) {
         for (int i = 0; i < SEQUENCES; i++) {
             byte[] outcome = outcomes[i];
@@ -129,13 +128,15 @@ final class ResultBlock {
     }
 
     /**
-     * @param place that the block was found at
-     * @throws DataCorruptionException if the bytes are no block of this place
-     * @throws java.nio.BufferUnderflowException if they are cut short
+     * Decodes a stored block and passes each result to {@code each}.
+     *
+     * @param slot the slot in which the block was stored
+     * @throws DataCorruptionException if the bytes are not a valid block for this slot
+     * @throws java.nio.BufferUnderflowException if the bytes are truncated
      */
-    static void decode(int place, ByteBuffer stored, ObjLongConsumer<byte[]> each) {
+    static void decode(int slot, ByteBuffer stored, ObjLongConsumer<byte[]> each) {
         long block = stored.getLong();
-        if (place(block) != place) {
+        if (slot(block) != slot) {
             throw ResultCodec.corrupt();
         }
         while (stored.hasRemaining()) {

@@ -7,7 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Outcomes as they are remembered, numbers big-endian:
+ * Encodes and decodes the results in deduplication records. All numbers are big-endian.
  *
  * <pre>
  * 1 written         [u8 1]
@@ -15,7 +15,7 @@ import java.util.List;
  * 3 conflict        [u8 3][version u64]        without the value
  * 4 batch swapped   [u8 4] n x [version u64]
  * 5 batch conflict  [u8 5] n x [version u64]
- * 6 never done      [u8 6]                     no outcome: the write was settled before it came
+ * 6 fenced          [u8 6]                     the write was resolved before it was applied
  * </pre>
  */
 final class ResultCodec {
@@ -24,25 +24,25 @@ final class ResultCodec {
     private static final byte CONFLICT = 3;
     private static final byte BATCH_SWAPPED = 4;
     private static final byte BATCH_CONFLICT = 5;
-    private static final byte NEVER_DONE = 6;
+    private static final byte FENCED = 6;
 
-    // Shared by all that remember them, so that a plain write costs no array; nobody changes one.
-    private static final byte[] JUST_WRITTEN = {WRITTEN};
-    private static final byte[] JUST_NEVER_DONE = {NEVER_DONE};
+    // Shared by all records, so that a plain write allocates no array. Must not be modified.
+    private static final byte[] ENCODED_WRITTEN = {WRITTEN};
+    private static final byte[] ENCODED_FENCED = {FENCED};
 
     private ResultCodec() {}
 
     static byte[] fenced() {
-        return JUST_NEVER_DONE;
+        return ENCODED_FENCED;
     }
 
     static boolean isFenced(byte[] stored) {
-        return stored[0] == NEVER_DONE;
+        return stored[0] == FENCED;
     }
 
     static byte[] encode(CommandResult outcome) {
         return switch (outcome) {
-            case CommandResult.Written _ -> JUST_WRITTEN;
+            case CommandResult.Written _ -> ENCODED_WRITTEN;
             case CommandResult.Swapped(long version) -> of(SWAPPED, List.of(version));
             case CommandResult.Conflict conflict ->
                     of(CONFLICT, List.of(conflict.currentVersion()));
@@ -58,7 +58,9 @@ final class ResultCodec {
     }
 
     /**
-     * @throws DataCorruptionException if the bytes are no outcome
+     * Decodes a result.
+     *
+     * @throws DataCorruptionException if the bytes are not a valid result
      */
     static CommandResult decode(byte[] stored) {
         ByteBuffer in = ByteBuffer.wrap(stored);
@@ -86,6 +88,6 @@ final class ResultCodec {
 
     static DataCorruptionException corrupt() {
         return new DataCorruptionException(
-                "a remembered outcome in column family requests is garbled", null);
+                "a deduplication record in column family requests is corrupt", null);
     }
 }

@@ -64,11 +64,11 @@ public final class SessionDelta {
      */
     public DedupResult execute(
             ClientRequestId id, long position, long nowMillis, Supplier<CommandResult> write) {
-        table.tick(nowMillis);
+        table.advanceClock(nowMillis);
         DedupResult known = table.find(id);
         if (known == null) {
             CommandResult result = write.get();
-            table.remember(id, position, ResultCodec.encode(result), this);
+            table.record(id, position, ResultCodec.encode(result), this);
             return new DedupResult.Applied(result);
         }
         table.touch(id, position, this);
@@ -82,10 +82,10 @@ public final class SessionDelta {
      * @return never {@link DedupResult.Applied}
      */
     public DedupResult resolve(ClientRequestId id, long position, long nowMillis) {
-        table.tick(nowMillis);
+        table.advanceClock(nowMillis);
         DedupResult known = table.find(id);
         if (known == null) {
-            table.remember(id, position, ResultCodec.fenced(), this);
+            table.record(id, position, ResultCodec.fenced(), this);
             return new DedupResult.Fenced();
         }
         table.touch(id, position, this);
@@ -99,10 +99,10 @@ public final class SessionDelta {
 
     /** Publishes the table's idle time to other threads. Call it after the batch is committed. */
     public void committed() {
-        table.noteIdle();
+        table.publishIdleTime();
     }
 
-    void remembered(SessionState session, long sequence) {
+    void recorded(SessionState session, long sequence) {
         dirtyBlocks(session).add(ResultBlock.of(sequence));
     }
 
@@ -145,7 +145,7 @@ public final class SessionDelta {
                             ByteBuffer.allocate(3 * Long.BYTES)
                                     .putLong(session.lowest())
                                     .putLong(session.lastActiveMillis())
-                                    .putLong(session.lastPlace())
+                                    .putLong(session.lastPosition())
                                     .array()));
         });
         for (SessionId session : expired) { // an expired session can never be recreated

@@ -2,7 +2,7 @@ package io.flaredb.kv.session;
 
 import io.flaredb.kv.command.ClientRequestId;
 
-/** The session that a numbered write belongs to, see {@link ClientRequestId}. */
+/** Identifies the client session of an idempotent write. See {@link ClientRequestId}. */
 public record SessionId(long clientId, long startMillis) implements Comparable<SessionId> {
     public static SessionId of(ClientRequestId id) {
         return new SessionId(id.clientId(), id.sessionStartMillis());

@@ -6,22 +6,21 @@ import io.flaredb.storage.RegionId;
 import java.nio.ByteBuffer;
 
 /**
- * Keys and values of column family {@code requests}, which remembers how numbered writes ended. All
- * numbers are u64 big-endian but for kinds (u8) and places (u32).
+ * Builds the keys of the {@code requests} column family, which stores the deduplication records.
+ * Kinds are u8, slots are u32 and all other numbers are u64. All are big-endian.
  *
  * <pre>
- * key                                                 value
- * [region id][1]                                      [clock ms][remembered from ms]
- * [region id][2][client id][session start ms]         [lowest][last active ms][last place in the log]
- * [region id][4][client id][session start ms][place]  see ResultBlock
+ * key                                                value
+ * [region id][1]                                     [clock ms][retained from ms]
+ * [region id][2][client id][session start ms]        [lowest][last active ms][last log position]
+ * [region id][4][client id][session start ms][slot]  see ResultBlock
  * </pre>
  *
- * <p>A place in the log is its index times 1,024 plus the number of the command in an entry of
- * several.
+ * <p>A log position is the log index times 1,024, plus the command's offset within a batch entry.
  *
- * <p>A block's place is its number modulo {@link ResultBlock#PLACES}: a later block takes the place
- * of one that has left the window, so nothing needs to be deleted. What a block holds counts only
- * as far as its sequences are at or above the session's lowest.
+ * <p>A block's slot is its number modulo {@link ResultBlock#SLOTS}. A new block overwrites one that
+ * has left the window, so no deletes are needed. Stored results below the session's lowest sequence
+ * number are ignored.
  */
 final class SessionKeys {
     static final byte CLOCK = 1;
@@ -41,9 +40,7 @@ final class SessionKeys {
     }
 
     static byte[] block(RegionId region, SessionId session, long block) {
-        return start(BLOCK, region, session, Integer.BYTES)
-                .putInt(ResultBlock.place(block))
-                .array();
+        return start(BLOCK, region, session, Integer.BYTES).putInt(ResultBlock.slot(block)).array();
     }
 
     /** Returns the range that contains all result blocks of a session. */
@@ -51,8 +48,9 @@ final class SessionKeys {
         return KeyRange.startingWith(Bytes.wrap(start(BLOCK, region, session, 0).array()));
     }
 
-    private static ByteBuffer start(byte kind, RegionId region, SessionId session, int more) {
-        return ByteBuffer.allocate(SESSION_BYTES + more)
+    private static ByteBuffer start(
+            byte kind, RegionId region, SessionId session, int suffixBytes) {
+        return ByteBuffer.allocate(SESSION_BYTES + suffixBytes)
                 .putLong(region.value())
                 .put(kind)
                 .putLong(session.clientId())

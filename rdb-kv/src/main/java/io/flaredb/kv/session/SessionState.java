@@ -5,21 +5,21 @@ import java.util.TreeMap;
 import java.util.function.ObjLongConsumer;
 import org.jspecify.annotations.Nullable;
 
-/** What is remembered of one session's writes. Belongs to its {@link SessionTable}. */
+/** The deduplication state of one client session. Owned by a {@link SessionTable}. */
 final class SessionState {
     private final SessionId id;
-    private final NavigableMap<Long, ResultBlock> blocks = new TreeMap<>(); // none is empty
-    private @Nullable ResultBlock latest; // looked for last; the next write is mostly in it too
-    private long lowest; // sequences below are forgotten
+    private final NavigableMap<Long, ResultBlock> blocks = new TreeMap<>(); // no empty blocks
+    private @Nullable ResultBlock latest; // the last block used; the next write usually hits it
+    private long lowest; // results below this sequence number have expired
     private long lastActiveMillis;
-    private long lastPlace; // in the log, see RequestKey
+    private long lastPosition; // a log position, see SessionKeys
     private long bytes;
 
-    SessionState(SessionId id, long lowest, long lastActiveMillis, long lastPlace) {
+    SessionState(SessionId id, long lowest, long lastActiveMillis, long lastPosition) {
         this.id = id;
         this.lowest = lowest;
         this.lastActiveMillis = lastActiveMillis;
-        this.lastPlace = lastPlace;
+        this.lastPosition = lastPosition;
     }
 
     SessionId id() {
@@ -34,11 +34,11 @@ final class SessionState {
         return lastActiveMillis;
     }
 
-    long lastPlace() {
-        return lastPlace;
+    long lastPosition() {
+        return lastPosition;
     }
 
-    /** About how much memory the outcomes take. */
+    /** Returns the approximate heap size of the results. */
     long bytes() {
         return bytes;
     }
@@ -47,7 +47,7 @@ final class SessionState {
         blocks.values().forEach(block -> block.forEach(each));
     }
 
-    /** Null: nothing in it is remembered. */
+    /** Returns the block with this number, or null if it has no results. */
     @Nullable ResultBlock block(long number) {
         if (latest == null || latest.number() != number) {
             latest = blocks.get(number);
@@ -60,12 +60,12 @@ final class SessionState {
         return block == null ? null : block.outcome(sequence);
     }
 
-    void touch(long nowMillis, long place) {
+    void touch(long nowMillis, long position) {
         lastActiveMillis = nowMillis;
-        lastPlace = place;
+        lastPosition = position;
     }
 
-    void remember(long sequence, byte[] outcome) {
+    void put(long sequence, byte[] outcome) {
         long number = ResultBlock.of(sequence);
         ResultBlock block = block(number);
         if (block == null) {
@@ -73,11 +73,11 @@ final class SessionState {
             blocks.put(number, block);
         }
         bytes -= block.bytes();
-        block.remember(sequence, outcome);
+        block.put(sequence, outcome);
         bytes += block.bytes();
     }
 
-    /** Forgets what is below {@code sequence}. */
+    /** Discards the results below {@code sequence}. */
     void raiseLowest(long sequence) {
         if (sequence <= lowest) {
             return;
@@ -86,7 +86,7 @@ final class SessionState {
         while (!blocks.isEmpty()) {
             ResultBlock first = blocks.firstEntry().getValue();
             bytes -= first.bytes();
-            first.forgetBelow(lowest);
+            first.expireBelow(lowest);
             bytes += first.bytes();
             if (!first.isEmpty()) {
                 break;
@@ -96,13 +96,12 @@ final class SessionState {
         }
     }
 
-    /** Forgets the eldest write that is remembered. */
-    void dropFirst() {
-        raiseLowest(blocks.firstEntry().getValue().eldest() + 1);
+    /** Discards the result with the lowest sequence number. */
+    void evictOldestResult() {
+        raiseLowest(blocks.firstEntry().getValue().lowestSequence() + 1);
     }
 
-    /** Whether more than one write is remembered. */
-    boolean remembersSeveral() {
+    boolean hasMultipleResults() {
         return blocks.size() > 1
                 || (!blocks.isEmpty() && blocks.firstEntry().getValue().size() > 1);
     }

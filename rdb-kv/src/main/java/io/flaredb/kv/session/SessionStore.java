@@ -140,14 +140,14 @@ public final class SessionStore {
                     value,
                     (result, sequence) -> {
                         if (sequence >= session.lowest()) {
-                            session.remember(sequence, result);
+                            session.put(sequence, result);
                         }
                     });
         }
 
         SessionTable build() {
             List<SessionState> byActivity = new ArrayList<>(sessions.values());
-            byActivity.sort(Comparator.comparingLong(SessionState::lastPlace));
+            byActivity.sort(Comparator.comparingLong(SessionState::lastPosition));
             return new SessionTable(clockMillis, retainedFromMillis, byActivity);
         }
     }

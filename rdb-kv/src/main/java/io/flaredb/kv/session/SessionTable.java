@@ -9,72 +9,79 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How the numbered writes of one region ended: what makes a repeat harmless. (The sessions are
- * those of Ongaro's dissertation, section 6.3, but begin by themselves.)
+ * Stores the results of a region's idempotent writes, so that retries can be deduplicated. The
+ * sessions follow section 6.3 of Ongaro's dissertation, except that the first write creates a
+ * session implicitly.
  *
- * <p>It changes only by entries of the region's log, and by nothing but what is in them, so that
- * all replicas remember and forget the same at the same index. Three things bound it: a window of
- * sequences for each session, a number of sessions and a number of bytes; of too many sessions the
- * longest idle is forgotten. What tells a forgotten session from a new one is the start that
- * sessions carry: none that began before {@code rememberedFrom} is taken for new. So a clock that
- * is wrong makes a client begin a session anew, never a write happen twice.
+ * <p>Only log entries change the table, so all replicas retain and expire the same records at the
+ * same index. The table is bounded by a window of sequence numbers per session, by the number of
+ * sessions and by total size. The least recently used session is evicted first.
  *
- * <p>Belongs to the thread that applies the region's log; {@link #idleSinceMillis} and {@link
- * #retainedFromMillis} may be asked by any.
+ * <p>An unknown session that started before {@link #retainedFromMillis} is treated as expired,
+ * never as new. A wrong clock can therefore force a client to start a new session, but cannot cause
+ * a write to execute twice.
+ *
+ * <p>Confined to the apply thread, except that any thread may call {@link #idleSinceMillis} and
+ * {@link #retainedFromMillis}.
  */
 final class SessionTable {
-    /** Most sequences of a session that are remembered, up to the highest one seen. */
+    /** The number of sequence numbers retained per session, counted down from the highest one. */
     static final int WINDOW = 8_192;
 
     static final int MAX_SESSIONS = 10_000;
     static final long MAX_BYTES = 32L << 20;
 
     private final LinkedHashMap<SessionId, SessionState> sessions =
-            new LinkedHashMap<>(); // idle first
-    private @Nullable SessionState latest; // the last of them, if known; most writes are of it
-    private long clockMillis; // the highest the log has told
+            new LinkedHashMap<>(); // LRU order
+    private @Nullable SessionState latest; // the most recently used session, if known
+    private long clockMillis; // the highest time in any applied entry
     private volatile long retainedFromMillis; // written by the apply thread
     private long bytes;
     private volatile long idleSinceMillis = Long.MAX_VALUE;
 
     /**
-     * @param stored in the order in which they were last active
+     * Creates a table from stored state.
+     *
+     * @param stored the sessions, least recently used first
      */
-    SessionTable(long clockMillis, long rememberedFromMillis, List<SessionState> stored) {
+    SessionTable(long clockMillis, long retainedFromMillis, List<SessionState> stored) {
         this.clockMillis = clockMillis;
-        this.retainedFromMillis = rememberedFromMillis;
+        this.retainedFromMillis = retainedFromMillis;
         for (SessionState session : stored) {
             sessions.put(session.id(), session);
             bytes += session.bytes();
         }
-        noteIdle();
+        publishIdleTime();
     }
 
     long clockMillis() {
         return clockMillis;
     }
 
-    /** No session that began then or later was forgotten. */
+    /** Returns the time from which all sessions are retained, compared with their start time. */
     long retainedFromMillis() {
         return retainedFromMillis;
     }
 
-    /** Idle ones first. */
+    /** Returns the sessions, least recently used first. */
     Collection<SessionState> sessions() {
         return Collections.unmodifiableCollection(sessions.values());
     }
 
-    /** When the session that is idle for the longest was last active; the largest long: none is. */
+    /**
+     * Returns when the least recently used session was last active, or {@link Long#MAX_VALUE} if
+     * there is no session.
+     */
     long idleSinceMillis() {
         return idleSinceMillis;
     }
 
-    /** Looks at what the log's leader said the time is. */
-    void tick(long nowMillis) {
+    /** Advances the clock to the time in a log entry. The clock never moves backwards. */
+    void advanceClock(long nowMillis) {
         clockMillis = Math.max(clockMillis, nowMillis);
     }
 
-    /** What is known of a write; null: it is new. */
+    /** Returns the recorded outcome of a write, or null if the write is new. */
     @Nullable DedupResult find(ClientRequestId id) {
         SessionState session = session(SessionId.of(id));
         if (session == null) {
@@ -98,35 +105,36 @@ final class SessionTable {
         return new DedupResult.Expired(retainedFromMillis);
     }
 
-    /** Notes that a session that is known is in use. */
-    void touch(ClientRequestId id, long place, SessionDelta changes) {
+    /** Marks the session as active, if it exists. */
+    void touch(ClientRequestId id, long position, SessionDelta changes) {
         SessionState session = session(SessionId.of(id));
         if (session != null) {
-            use(session, id, place, changes);
+            use(session, id, position, changes);
         }
     }
 
-    /** Remembers how a write that is new ended. */
-    void remember(ClientRequestId id, long place, byte[] outcome, SessionDelta changes) {
+    /** Records the result of a new write. */
+    void record(ClientRequestId id, long position, byte[] outcome, SessionDelta changes) {
         SessionId sessionId = SessionId.of(id);
         SessionState session = session(sessionId);
         if (session == null) {
-            session = new SessionState(sessionId, 1, clockMillis, place);
+            session = new SessionState(sessionId, 1, clockMillis, position);
         }
         long before = session.bytes();
-        session.remember(id.sequence(), outcome);
+        session.put(id.sequence(), outcome);
         session.raiseLowest(id.sequence() - WINDOW + 1);
         bytes += session.bytes() - before;
-        changes.remembered(session, id.sequence());
-        use(session, id, place, changes);
-        makeRoom(session, changes);
+        changes.recorded(session, id.sequence());
+        use(session, id, position, changes);
+        enforceLimits(session, changes);
     }
 
-    private void use(SessionState session, ClientRequestId id, long place, SessionDelta changes) {
+    private void use(
+            SessionState session, ClientRequestId id, long position, SessionDelta changes) {
         long before = session.bytes();
         session.raiseLowest(id.lowestInFlight());
         bytes += session.bytes() - before;
-        session.touch(clockMillis, place);
+        session.touch(clockMillis, position);
         if (session != latest) {
             sessions.putLast(session.id(), session);
             latest = session;
@@ -134,18 +142,18 @@ final class SessionTable {
         changes.touched(session);
     }
 
-    private void makeRoom(SessionState inUse, SessionDelta changes) {
+    private void enforceLimits(SessionState inUse, SessionDelta changes) {
         while (sessions.size() > MAX_SESSIONS || (bytes > MAX_BYTES && sessions.size() > 1)) {
-            forget(sessions.values().iterator().next(), changes);
+            evict(sessions.values().iterator().next(), changes);
         }
-        while (bytes > MAX_BYTES && inUse.remembersSeveral()) {
+        while (bytes > MAX_BYTES && inUse.hasMultipleResults()) {
             bytes -= inUse.bytes();
-            inUse.dropFirst();
+            inUse.evictOldestResult();
             bytes += inUse.bytes();
         }
     }
 
-    /** Forgets the sessions that have been idle since before a time. */
+    /** Expires the sessions that were last active before {@code beforeMillis}. */
     void expireIdle(long beforeMillis, SessionDelta changes) {
         Iterator<SessionState> idle = sessions.values().iterator();
         while (idle.hasNext()) {
@@ -158,7 +166,7 @@ final class SessionTable {
         }
     }
 
-    private void forget(SessionState session, SessionDelta changes) {
+    private void evict(SessionState session, SessionDelta changes) {
         sessions.remove(session.id());
         expired(session, changes);
     }
@@ -170,8 +178,8 @@ final class SessionTable {
         changes.dropped(session);
     }
 
-    /** To be called when changes are done. */
-    void noteIdle() {
+    /** Updates {@link #idleSinceMillis}. Call it after a batch of changes. */
+    void publishIdleTime() {
         idleSinceMillis =
                 sessions.isEmpty()
                         ? Long.MAX_VALUE

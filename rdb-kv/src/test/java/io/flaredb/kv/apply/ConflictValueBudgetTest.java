@@ -36,8 +36,9 @@ class ConflictValueBudgetTest extends StateMachineFixture {
     }
 
     @Test
-    void holdsAFewValuesOfManyConflicts() {
-        List<CommandResult.Conflict> conflicts = conflicts(run(refused(), refused()));
+    void limitsTotalSizeOfConflictValues() {
+        List<CommandResult.Conflict> conflicts =
+                conflicts(run(conflictingBatch(), conflictingBatch()));
 
         assertThat(conflicts).hasSize(2 * PARTS);
         assertThat(bytesOf(conflicts))
@@ -45,9 +46,13 @@ class ConflictValueBudgetTest extends StateMachineFixture {
     }
 
     @Test
-    void countsTheValuesOfARunThatACheckDivides() {
+    void sharesBudgetAcrossAChecksumEntry() {
         List<CommandResult.Conflict> conflicts =
-                conflicts(run(refused(), new RaftCommand.ComputeHash(CHECK), refused()));
+                conflicts(
+                        run(
+                                conflictingBatch(),
+                                new RaftCommand.ComputeHash(CHECK),
+                                conflictingBatch()));
         assertThat(admin.calls).containsExactly("computeHash 1 at 3");
 
         assertThat(conflicts).hasSize(2 * PARTS);
@@ -56,8 +61,8 @@ class ConflictValueBudgetTest extends StateMachineFixture {
     }
 
     @Test
-    void everyConflictTellsTheVersionAndTheFirstTheValue() {
-        List<CommandResult.Conflict> conflicts = conflicts(run(refused()));
+    void reportsVersionEvenWhenValueIsOmitted() {
+        List<CommandResult.Conflict> conflicts = conflicts(run(conflictingBatch()));
 
         assertThat(conflicts).extracting(CommandResult.Conflict::currentVersion).containsOnly(1L);
         assertThat(conflicts.getFirst()).isEqualTo(new CommandResult.Conflict(1, VALUE));
@@ -65,28 +70,29 @@ class ConflictValueBudgetTest extends StateMachineFixture {
     }
 
     @Test
-    void holdsValuesAgainInTheNextRun() {
-        run(refused());
+    void resetsBudgetForEachApplyCall() {
+        run(conflictingBatch());
 
         assertThat(conflicts(run(write(new Command.CompareAndDelete(KEY, 9)))))
                 .containsExactly(new CommandResult.Conflict(1, VALUE));
     }
 
     @Test
-    void remembersConflictsAlikeWithTheValueAndWithout() {
-        RaftCommand numbered = several(i -> numbered(i + 1));
+    void budgetDoesNotAffectDeduplicationRecords() {
+        RaftCommand idempotent = batchOf(i -> idempotent(i + 1));
 
-        assertThat(fates(run(numbered))).allMatch(fate -> fate instanceof DedupResult.Applied);
-        assertThat(fates(run(numbered)))
+        assertThat(outcomes(run(idempotent)))
+                .allMatch(outcome -> outcome instanceof DedupResult.Applied);
+        assertThat(outcomes(run(idempotent)))
                 .hasSize(PARTS)
                 .containsOnly(new DedupResult.Duplicate(new CommandResult.Conflict(1, null)));
     }
 
     @Test
-    void anAbsentKeyLacksNoValue() {
+    void absentKeyIsNotReportedAsOmittedValue() {
         RaftCommand absent = write(new Command.CompareAndDelete(Bytes.utf8("other"), 9));
 
-        List<CommandResult.Conflict> conflicts = conflicts(run(refused(), absent));
+        List<CommandResult.Conflict> conflicts = conflicts(run(conflictingBatch(), absent));
 
         assertThat(conflicts.getLast()).isEqualTo(new CommandResult.Conflict(0, null));
         assertThat(conflicts.getLast().lacksValue()).isFalse();
@@ -105,45 +111,45 @@ class ConflictValueBudgetTest extends StateMachineFixture {
         return new RaftCommand.Write(command);
     }
 
-    private static RaftCommand.ClientCommand numbered(int sequence) {
+    private static RaftCommand.ClientCommand idempotent(int sequence) {
         return new RaftCommand.IdempotentWrite(
                 new ClientRequestId(1, NOW_MILLIS, sequence, 1),
                 NOW_MILLIS,
                 new Command.CompareAndSwap(KEY, 9, Bytes.EMPTY));
     }
 
-    /** Of deletes and swaps that expect a version which the key is not at. */
-    private static RaftCommand refused() {
-        return several(i ->
+    /** Returns a batch of CAS deletes and swaps that all conflict. */
+    private static RaftCommand conflictingBatch() {
+        return batchOf(i ->
                 write(
                         i % 2 == 0
                                 ? new Command.CompareAndDelete(KEY, 9)
                                 : new Command.CompareAndSwap(KEY, 0, Bytes.EMPTY)));
     }
 
-    private static RaftCommand several(IntFunction<RaftCommand.ClientCommand> part) {
+    private static RaftCommand batchOf(IntFunction<RaftCommand.ClientCommand> part) {
         return new RaftCommand.Batch(IntStream.range(0, PARTS).mapToObj(part).toList());
     }
 
-    private static List<DedupResult> fates(List<ApplyResult> results) {
-        List<DedupResult> fates = new ArrayList<>();
+    private static List<DedupResult> outcomes(List<ApplyResult> results) {
+        List<DedupResult> outcomes = new ArrayList<>();
         for (ApplyResult result : results) {
             switch (result) {
-                case ApplyResult.Batch(var parts) -> fates.addAll(fates(parts));
-                case ApplyResult.Completed(DedupResult fate) -> fates.add(fate);
+                case ApplyResult.Batch(var parts) -> outcomes.addAll(outcomes(parts));
+                case ApplyResult.Completed(DedupResult outcome) -> outcomes.add(outcome);
                 case ApplyResult.Done _, ApplyResult.Rejected _ -> {}
             }
         }
-        return fates;
+        return outcomes;
     }
 
     private static List<CommandResult.Conflict> conflicts(List<ApplyResult> results) {
-        return fates(results).stream()
-                .map(fate -> (CommandResult.Conflict) ((DedupResult.Applied) fate).result())
+        return outcomes(results).stream()
+                .map(outcome -> (CommandResult.Conflict) ((DedupResult.Applied) outcome).result())
                 .toList();
     }
 
-    /** Those of a value that several have count for each: each of their answers is a copy. */
+    /** Counts a shared value once per conflict, because each response copies it. */
     private static long bytesOf(List<CommandResult.Conflict> conflicts) {
         return conflicts.stream()
                 .map(CommandResult.Conflict::currentValue)

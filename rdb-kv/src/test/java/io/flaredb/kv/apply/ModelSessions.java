@@ -9,79 +9,75 @@ import java.util.Map;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** What one region should remember of numbered writes, said with plain maps and without bounds. */
+/** An unbounded reference model of one region's write deduplication. */
 final class ModelSessions {
-    private final Map<SessionId, Remembered> sessions = new HashMap<>();
+    private final Map<SessionId, Session> sessions = new HashMap<>();
     private long clock;
-    private long rememberedFrom;
+    private long retainedFrom;
 
-    /** Fates by sequence; {@link DedupResult.Fenced} for what was settled before it came. */
-    private static final class Remembered {
-        private final Map<Long, DedupResult> fates = new HashMap<>();
+    /** The outcomes of a session by sequence number, including {@link DedupResult.Fenced}. */
+    private static final class Session {
+        private final Map<Long, DedupResult> outcomes = new HashMap<>();
         private long lowest;
         private long lastActive;
     }
 
-    /**
-     * @param decide what the write comes to if it is new
-     */
-    DedupResult apply(ClientRequestId id, long now, Supplier<CommandResult> decide) {
+    /** Applies a write; {@code execute} is called only if the write is new. */
+    DedupResult apply(ClientRequestId id, long now, Supplier<CommandResult> execute) {
         clock = Math.max(clock, now);
         DedupResult known = find(id);
         if (known == null) {
-            CommandResult outcome = decide.get();
-            remember(id, new DedupResult.Duplicate(withoutValue(outcome)));
+            CommandResult outcome = execute.get();
+            record(id, new DedupResult.Duplicate(withoutValue(outcome)));
             return new DedupResult.Applied(outcome);
         }
         use(id);
-        return known instanceof DedupResult.Fenced
-                ? new DedupResult.Expired(rememberedFrom)
-                : known;
+        return known instanceof DedupResult.Fenced ? new DedupResult.Expired(retainedFrom) : known;
     }
 
-    DedupResult settle(ClientRequestId id, long now) {
+    DedupResult resolve(ClientRequestId id, long now) {
         clock = Math.max(clock, now);
         DedupResult known = find(id);
         if (known == null) {
-            remember(id, new DedupResult.Fenced());
+            record(id, new DedupResult.Fenced());
             return new DedupResult.Fenced();
         }
         use(id);
         return known;
     }
 
-    void forgetIdle(long before) {
+    void expireIdle(long before) {
         sessions.entrySet()
                 .removeIf(entry -> {
                     boolean idle = entry.getValue().lastActive < before;
                     if (idle) {
-                        rememberedFrom = Math.max(rememberedFrom, entry.getKey().startMillis() + 1);
+                        retainedFrom = Math.max(retainedFrom, entry.getKey().startMillis() + 1);
                     }
                     return idle;
                 });
     }
 
     private @Nullable DedupResult find(ClientRequestId id) {
-        Remembered session = sessions.get(SessionId.of(id));
+        Session session = sessions.get(SessionId.of(id));
         if (session == null) {
-            return id.sessionStartMillis() < rememberedFrom
-                    ? new DedupResult.Expired(rememberedFrom)
+            return id.sessionStartMillis() < retainedFrom
+                    ? new DedupResult.Expired(retainedFrom)
                     : null;
         }
         return id.sequence() < session.lowest
-                ? new DedupResult.Expired(rememberedFrom)
-                : session.fates.get(id.sequence());
+                ? new DedupResult.Expired(retainedFrom)
+                : session.outcomes.get(id.sequence());
     }
 
-    private void remember(ClientRequestId id, DedupResult fate) {
-        sessions.computeIfAbsent(SessionId.of(id), any -> new Remembered())
-                .fates
-                .put(id.sequence(), fate);
+    private void record(ClientRequestId id, DedupResult outcome) {
+        sessions.computeIfAbsent(SessionId.of(id), any -> new Session())
+                .outcomes
+                .put(id.sequence(), outcome);
         use(id);
     }
 
     private void use(ClientRequestId id) {
-        Remembered session = sessions.get(SessionId.of(id));
+        Session session = sessions.get(SessionId.of(id));
         if (session != null) {
             session.lowest = Math.max(session.lowest, id.lowestInFlight());
             session.lastActive = clock;

@@ -13,7 +13,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 
-/** What a store should do, said with plain maps. One region. */
+/** A reference model of one region's data, built from plain maps. */
 final class ModelStore {
     final TreeMap<Bytes, Bytes> raw = new TreeMap<>();
     final TreeMap<Bytes, CasValue> versioned = new TreeMap<>();

@@ -47,7 +47,7 @@ import org.rocksdb.RocksDBException;
 class ModelTest {
     private static final RegionId REGION = StateMachineFixture.REGION;
 
-    /** Few, so that commands meet; first bytes on both sides of the sign. */
+    /** Few keys, so that commands collide. Their first bytes test unsigned ordering. */
     private static final List<Bytes> KEYS =
             Stream.of("a", "b", "c", "\u007f", "\u00e9").map(Bytes::utf8).toList();
 
@@ -73,7 +73,7 @@ class ModelTest {
     }
 
     @Property(tries = 50)
-    void behavesLikePlainMaps(@ForAll("steps") List<Step> steps) throws RocksDBException {
+    void matchesReferenceModel(@ForAll("steps") List<Step> steps) throws RocksDBException {
         for (Step step : steps) {
             switch (step) {
                 case Commit(var drafts) -> commit(drafts);
@@ -101,7 +101,7 @@ class ModelTest {
         KEYS.forEach(this::check);
     }
 
-    /** What memory knows comes first: to read from the disk brings it there. */
+    /** Checks the memory-only reads first, because a disk read fills the cache. */
     private void check(Bytes key) {
         Bytes raw = model.raw.get(key);
         CasValue versioned = model.versioned.get(key);
@@ -125,7 +125,7 @@ class ModelTest {
         engine = StorageEngine.open(dir, StateMachineFixture.SMALL);
     }
 
-    /** Then all records are on the disk, and nothing of them is in memory. */
+    /** Moves all entries into SST files and leaves the caches cold. */
     private void compact() throws RocksDBException {
         engine.close();
         List<ColumnFamilyDescriptor> families =

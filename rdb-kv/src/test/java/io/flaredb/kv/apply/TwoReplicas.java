@@ -16,25 +16,25 @@ import java.util.List;
 import java.util.function.Supplier;
 
 /**
- * One log and two engines that apply it, each at its own pace, and what goes wrong with engines.
- * What an entry comes to is known when it is appended; each time it is applied, by either engine or
- * again after a crash, it must come to just that.
+ * Simulates two replicas that apply one log independently, with restarts, crashes and snapshot
+ * installs. Each entry is appended with its expected result. Every application of the entry, on
+ * either replica or during replay, must produce that result.
  */
 final class TwoReplicas implements AutoCloseable {
     private static final RegionId REGION = StateMachineFixture.REGION;
-    private static final byte[] NOTE = {1};
+    private static final byte[] SNAPSHOT_METADATA = {1};
 
-    /** Decides an entry within a batch. */
-    interface Applying {
+    /** Applies one entry to a batch and returns its result. */
+    interface EntryAction {
         Object apply(ApplyBatch batch, long index);
     }
 
-    private record Entry(Applying applying, Object expected) {}
+    private record Entry(EntryAction action, Object expected) {}
 
-    private final Path folder;
+    private final Path directory;
     private final List<Entry> log = new ArrayList<>();
     private final List<Replica> replicas = new ArrayList<>();
-    private int folders;
+    private int directoryCount;
 
     private final class Replica {
         private Path data;
@@ -42,7 +42,7 @@ final class TwoReplicas implements AutoCloseable {
         private KvStateMachine machine;
 
         Replica() {
-            data = newFolder();
+            data = newDirectory();
             engine = StorageEngine.open(data, StateMachineFixture.SMALL);
             machine = StateMachineFixture.newMachine(engine);
         }
@@ -52,21 +52,21 @@ final class TwoReplicas implements AutoCloseable {
         }
     }
 
-    TwoReplicas(Path folder) {
-        this.folder = folder;
+    TwoReplicas(Path directory) {
+        this.directory = directory;
         replicas.add(new Replica());
         replicas.add(new Replica());
     }
 
-    private Path newFolder() {
-        return folder.resolve("data-" + folders++);
+    private Path newDirectory() {
+        return directory.resolve("data-" + directoryCount++);
     }
 
-    void append(Applying applying, Object expected) {
-        log.add(new Entry(applying, expected));
+    void append(EntryAction action, Object expected) {
+        log.add(new Entry(action, expected));
     }
 
-    /** Applies what the replica has not applied yet, some entries in one batch. */
+    /** Applies the replica's remaining entries in batches of {@code batchEntries}. */
     void catchUp(int which, int batchEntries) {
         Replica replica = replicas.get(which);
         while (replica.applied() < log.size()) {
@@ -75,7 +75,7 @@ final class TwoReplicas implements AutoCloseable {
                 long last = Math.min(first + batchEntries - 1, log.size());
                 for (long index = first; index <= last; index++) {
                     Entry entry = log.get((int) index - 1);
-                    assertThat(entry.applying().apply(batch, index))
+                    assertThat(entry.action().apply(batch, index))
                             .as("entry %d of replica %d", index, which)
                             .isEqualTo(entry.expected());
                 }
@@ -97,20 +97,22 @@ final class TwoReplicas implements AutoCloseable {
         assertThat(replica.applied()).isEqualTo(before);
     }
 
-    /** What was not flushed is lost, as in a crash of the machine. */
+    /** Simulates a machine crash, which loses all unflushed data. */
     void crash(int which) {
         Replica replica = replicas.get(which);
         long flushed = replica.engine.replicas().flushedIndex(REGION);
-        Path left = newFolder();
-        CrashImage.make(replica.data, left);
+        Path image = newDirectory();
+        CrashImage.make(replica.data, image);
         replica.engine.close();
-        replica.data = left;
-        replica.engine = StorageEngine.open(left, StateMachineFixture.SMALL);
+        replica.data = image;
+        replica.engine = StorageEngine.open(image, StateMachineFixture.SMALL);
         replica.machine = StateMachineFixture.newMachine(replica.engine);
         assertThat(replica.applied()).isEqualTo(flushed);
     }
 
-    /** Brings a replica that is not ahead to where the other one is. */
+    /**
+     * Installs a snapshot from replica {@code from} on the other replica, unless that one is ahead.
+     */
     void install(int from) {
         Replica source = replicas.get(from);
         Replica target = replicas.get(1 - from);
@@ -119,32 +121,36 @@ final class TwoReplicas implements AutoCloseable {
         }
         long index = source.applied();
         Path out = source.engine.replicas().staging("out");
-        SnapshotFiles tables =
+        SnapshotFiles files =
                 source.engine.replicas().export(REGION, KeyRange.ALL, out, () -> false);
-        target.engine.replicas().install(REGION, KeyRange.ALL, tables, index, NOTE, () -> {});
+        target.engine
+                .replicas()
+                .install(REGION, KeyRange.ALL, files, index, SNAPSHOT_METADATA, () -> {});
         assertThat(target.applied()).isEqualTo(index);
         assertThat(target.engine.applyState(REGION)).isEqualTo(source.engine.applyState(REGION));
-        assertThat(digest(target)).isEqualTo(digest(source));
+        assertThat(checksum(target)).isEqualTo(checksum(source));
     }
 
-    /** Brings both to the end of the log and compares them with each other and with a model. */
+    /**
+     * Applies the whole log on both replicas and compares them with each other and with the model.
+     */
     void check(Supplier<List<CasEntry>> expected) {
         catchUp(0, 3);
         catchUp(1, 5);
-        assertThat(digest(replicas.get(0))).isEqualTo(digest(replicas.get(1)));
+        assertThat(checksum(replicas.get(0))).isEqualTo(checksum(replicas.get(1)));
         for (Replica replica : replicas) {
             assertThat(replica.engine.scanVersioned(KeyRange.ALL, 1_000, 1_000_000).entries())
                     .isEqualTo(expected.get());
         }
     }
 
-    private static RegionChecksum digest(Replica replica) {
+    private static RegionChecksum checksum(Replica replica) {
         return StateMachineFixture.checksum(replica.engine);
     }
 
     @Override
     public void close() {
         replicas.forEach(replica -> replica.engine.close());
-        CrashImage.delete(folder);
+        CrashImage.delete(directory);
     }
 }

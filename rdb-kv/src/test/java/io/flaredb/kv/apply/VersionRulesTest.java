@@ -25,9 +25,9 @@ import net.jqwik.api.Provide;
 import net.jqwik.api.Tuple;
 
 /**
- * The rules of versions and of numbered writes over restarts, crashes and installations: the
- * versions of a key only grow and none is handed out twice, a write that comes again comes to what
- * it came to first, and replicas that have applied the same log hold the same.
+ * Checks the version and deduplication invariants across restarts, crashes and snapshot installs. A
+ * key's versions strictly increase, a retry returns the original result, and replicas that applied
+ * the same log have the same data.
  *
  * <p>The seed is printed; {@code @Property(seed = "...")} replays it.
  */
@@ -40,14 +40,17 @@ class VersionRulesTest {
     record Plain(Draft draft) implements Step {}
 
     /**
-     * @param below how far the lowest sequence in flight is below this one
-     * @param tick by how much the leader's clock has moved
+     * An idempotent write.
+     *
+     * @param below the distance from its sequence number down to the lowest one in flight
+     * @param tick how far the leader's clock moves before it
      */
-    record Numbered(int session, int sequence, int below, int tick, Draft draft) implements Step {}
+    record Idempotent(int session, int sequence, int below, int tick, Draft draft)
+            implements Step {}
 
-    record Settle(int session, int sequence) implements Step {}
+    record Resolve(int session, int sequence) implements Step {}
 
-    record ForgetIdle(int since) implements Step {}
+    record ExpireIdle(int since) implements Step {}
 
     record CatchUp(int replica, int batchEntries) implements Step {}
 
@@ -70,11 +73,10 @@ class VersionRulesTest {
     }
 
     /**
-     * A change of one key or a batch of several, whose expected versions are not known before its
-     * turn.
+     * A template for a CAS command. Its expected versions are filled in when it runs.
      *
-     * @param kinds of "a", "b" and so on, from {@code first}; one alone is no batch
-     * @param offset added to the last one's current version: 0 makes it succeed
+     * @param kinds one operation per key, starting at key 'a' + {@code first}; several form a batch
+     * @param offset added to the last key's current version; 0 makes the command succeed
      */
     record Draft(int first, List<Kind> kinds, long offset) {
         Command command(ModelStore model, Bytes value) {
@@ -111,7 +113,7 @@ class VersionRulesTest {
         }
     }
 
-    /** The log's writer: decides by the models what each entry must come to. */
+    /** Appends log entries and computes their expected results from the models. */
     private static final class Leader {
         private final ModelStore model = new ModelStore();
         private final ModelSessions requests = new ModelSessions();
@@ -128,17 +130,17 @@ class VersionRulesTest {
         void take(Step step) {
             switch (step) {
                 case Plain(var draft) -> plain(command(draft));
-                case Numbered numbered -> numbered(numbered);
-                case Settle(var session, var sequence) -> {
+                case Idempotent idempotent -> idempotent(idempotent);
+                case Resolve(var session, var sequence) -> {
                     ClientRequestId id = id(session, sequence, 0);
                     long now = clock;
                     replicas.append(
                             (batch, index) -> batch.beginEntry(index).resolve(id, now),
-                            requests.settle(id, now));
+                            requests.resolve(id, now));
                 }
-                case ForgetIdle(var since) -> {
+                case ExpireIdle(var since) -> {
                     long before = clock - since;
-                    requests.forgetIdle(before);
+                    requests.expireIdle(before);
                     replicas.append(
                             (batch, index) -> {
                                 batch.beginEntry(index).expireSessions(before);
@@ -160,20 +162,20 @@ class VersionRulesTest {
         }
 
         private void plain(Command command) {
-            CommandResult outcome = decide(command);
+            CommandResult outcome = execute(command);
             replicas.append((batch, index) -> batch.beginEntry(index).apply(command), outcome);
         }
 
-        private void numbered(Numbered step) {
+        private void idempotent(Idempotent step) {
             clock += step.tick();
             long now = clock;
             ClientRequestId id = id(step.session(), step.sequence(), step.below());
             Command command =
                     sent.computeIfAbsent(
                             id(step.session(), step.sequence(), 0), first -> command(step.draft()));
-            DedupResult fate = requests.apply(id, now, () -> decide(command));
+            DedupResult outcome = requests.apply(id, now, () -> execute(command));
             replicas.append(
-                    (batch, index) -> batch.beginEntry(index).apply(id, now, command), fate);
+                    (batch, index) -> batch.beginEntry(index).apply(id, now, command), outcome);
         }
 
         private static ClientRequestId id(int session, int sequence, int below) {
@@ -181,20 +183,20 @@ class VersionRulesTest {
                     session, SESSION_MILLIS * session, sequence, Math.max(0, sequence - below));
         }
 
-        private CommandResult decide(Command command) {
+        private CommandResult execute(Command command) {
             CommandResult outcome = model.apply(command);
             switch (command) {
                 case Command.CompareAndSwap(var key, var _, var _)
                         when outcome instanceof CommandResult.Swapped(long version) ->
-                        grows(key, version);
+                        assertIncreases(key, version);
                 case Command.CasPut(var key, var _)
                         when outcome instanceof CommandResult.Swapped(long version) ->
-                        grows(key, version);
+                        assertIncreases(key, version);
                 case Command.CasBatch(var steps)
                         when outcome instanceof CommandResult.BatchSwapped(var versions) -> {
                     for (int i = 0; i < steps.size(); i++) {
                         if (steps.get(i) instanceof CasStep.Swap(var key, var _, var _)) {
-                            grows(key, versions.get(i));
+                            assertIncreases(key, versions.get(i));
                         }
                     }
                 }
@@ -203,8 +205,11 @@ class VersionRulesTest {
             return outcome;
         }
 
-        /** The replicas are held to just these outcomes, so it is checked for them too. */
-        private void grows(Bytes key, long version) {
+        /**
+         * Checks the model's result. The replicas must return the same result, so this covers them
+         * too.
+         */
+        private void assertIncreases(Bytes key, long version) {
             assertThat(version)
                     .as("version of " + key)
                     .isGreaterThan(highest.getOrDefault(key, 0L));
@@ -223,7 +228,8 @@ class VersionRulesTest {
     }
 
     @Property(tries = 40)
-    void holdWhateverHappensToTheReplicas(@ForAll("steps") List<Step> steps) throws IOException {
+    void invariantsHoldAcrossCrashesAndSnapshots(@ForAll("steps") List<Step> steps)
+            throws IOException {
         try (TwoReplicas replicas = new TwoReplicas(Files.createTempDirectory("flaredb-rules"))) {
             Leader leader = new Leader(replicas);
             steps.forEach(leader::take);
@@ -235,7 +241,7 @@ class VersionRulesTest {
     Arbitrary<List<Step>> steps() {
         Arbitrary<Integer> replica = Arbitraries.integers().between(0, 1);
         Arbitrary<Integer> session = Arbitraries.integers().between(1, SESSIONS);
-        // Few, so that they come again; of two blocks.
+        // A small range causes duplicates. It spans two result blocks.
         Arbitrary<Integer> sequence = Arbitraries.integers().between(14, 18);
         Arbitrary<Integer> few = Arbitraries.integers().between(0, 4);
         Arbitrary<Draft> drafts =
@@ -254,9 +260,9 @@ class VersionRulesTest {
                                                 few,
                                                 Arbitraries.integers().between(-1, 3),
                                                 drafts)
-                                        .as(Numbered::new)),
-                        Tuple.of(2, Combinators.combine(session, sequence).as(Settle::new)),
-                        Tuple.of(1, few.map(ForgetIdle::new)),
+                                        .as(Idempotent::new)),
+                        Tuple.of(2, Combinators.combine(session, sequence).as(Resolve::new)),
+                        Tuple.of(1, few.map(ExpireIdle::new)),
                         Tuple.of(
                                 4,
                                 Combinators.combine(replica, Arbitraries.integers().between(1, 4))

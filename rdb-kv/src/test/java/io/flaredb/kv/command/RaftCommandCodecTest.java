@@ -65,12 +65,12 @@ class RaftCommandCodecTest {
 
     @ParameterizedTest
     @MethodSource("entries")
-    void whatIsDecodedIsWhatWasEncoded(RaftCommand entry) {
+    void roundTripsEveryEntry(RaftCommand entry) {
         assertThat(RaftCommandCodec.decode(RaftCommandCodec.encode(entry))).isEqualTo(entry);
     }
 
     @Test
-    void aKeyThatWouldBeDecodedAsAnotherIsRefused() {
+    void rejectsKeyTooLongForItsLengthField() {
         Bytes tooLong = Bytes.wrap(new byte[1 << 16]);
         assertThatThrownBy(() ->
                         RaftCommandCodec.encode(
@@ -79,7 +79,7 @@ class RaftCommandCodecTest {
     }
 
     @Test
-    void theLayoutInTheLogStaysAsItIs() {
+    void compareAndSwapEncodingIsStable() {
         RaftCommand swap =
                 new RaftCommand.Write(new Command.CompareAndSwap(KEY, 258, Bytes.utf8("value")));
         assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(swap)))
@@ -87,7 +87,7 @@ class RaftCommandCodecTest {
     }
 
     @Test
-    void theLayoutOfANumberedWriteStaysAsItIs() {
+    void idempotentWriteEncodingIsStable() {
         RaftCommand write =
                 new RaftCommand.IdempotentWrite(
                         new ClientRequestId(1, 2, 4, 3),
@@ -106,13 +106,13 @@ class RaftCommandCodecTest {
     }
 
     @Test
-    void theLayoutOfSeveralStaysAsItIs() {
-        RaftCommand several =
+    void batchEncodingIsStable() {
+        RaftCommand batch =
                 new RaftCommand.Batch(
                         List.of(
                                 new RaftCommand.Write(new Command.RawPut(KEY, Bytes.utf8("v"))),
                                 new RaftCommand.Write(new Command.RawDelete(KEY))));
-        assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(several)))
+        assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(batch)))
                 .isEqualTo(
                         "0c"
                                 + "00000002"
@@ -123,21 +123,21 @@ class RaftCommandCodecTest {
     }
 
     @Test
-    void onlyRequestsOfClientsShareAnEntry() {
+    void rejectsAdminCommandInBatch() {
         String check = "07" + "0000000000000001";
-        byte[] several = HexFormat.of().parseHex("0c" + "00000001" + "00000009" + check);
-        assertThatThrownBy(() -> RaftCommandCodec.decode(several))
+        byte[] batch = HexFormat.of().parseHex("0c" + "00000001" + "00000009" + check);
+        assertThatThrownBy(() -> RaftCommandCodec.decode(batch))
                 .isInstanceOf(DataCorruptionException.class);
     }
 
     @ParameterizedTest
     @MethodSource("entries")
-    void anEntryCutShortIsNeverTakenForAnother(RaftCommand entry) {
-        byte[] whole = RaftCommandCodec.encode(entry);
-        for (int length = 0; length < whole.length; length++) {
-            byte[] cut = Arrays.copyOf(whole, length);
+    void truncatedEntryNeverDecodesToTheOriginal(RaftCommand entry) {
+        byte[] encoded = RaftCommandCodec.encode(entry);
+        for (int length = 0; length < encoded.length; length++) {
+            byte[] truncated = Arrays.copyOf(encoded, length);
             try {
-                assertThat(RaftCommandCodec.decode(cut)).isNotEqualTo(entry);
+                assertThat(RaftCommandCodec.decode(truncated)).isNotEqualTo(entry);
             } catch (DataCorruptionException e) {
                 assertThat(e).hasMessageContaining("truncated");
             }
@@ -145,7 +145,7 @@ class RaftCommandCodecTest {
     }
 
     @Test
-    void anUnknownKindIsNotSkipped() {
+    void rejectsUnknownTag() {
         assertThatThrownBy(() -> RaftCommandCodec.decode(new byte[] {99}))
                 .isInstanceOf(DataCorruptionException.class)
                 .hasMessageContaining("unknown tag 99");

@@ -44,21 +44,21 @@ class IdempotentWritesTest extends StateMachineFixture {
 
     private DedupResult apply(ClientRequestId id, Command command) {
         try (ApplyBatch batch = machine(engine).newBatch()) {
-            DedupResult fate = batch.beginEntry(++index).apply(id, nowMillis, command);
+            DedupResult outcome = batch.beginEntry(++index).apply(id, nowMillis, command);
             batch.commit();
-            return fate;
+            return outcome;
         }
     }
 
-    private DedupResult settle(ClientRequestId id) {
+    private DedupResult resolve(ClientRequestId id) {
         try (ApplyBatch batch = machine(engine).newBatch()) {
-            DedupResult fate = batch.beginEntry(++index).resolve(id, nowMillis);
+            DedupResult outcome = batch.beginEntry(++index).resolve(id, nowMillis);
             batch.commit();
-            return fate;
+            return outcome;
         }
     }
 
-    private void forgetIdle(long beforeMillis) {
+    private void expireIdle(long beforeMillis) {
         try (ApplyBatch batch = machine(engine).newBatch()) {
             batch.beginEntry(++index).expireSessions(beforeMillis);
             batch.commit();
@@ -70,66 +70,66 @@ class IdempotentWritesTest extends StateMachineFixture {
         reopen();
     }
 
-    private static DedupResult first(long version) {
+    private static DedupResult applied(long version) {
         return new DedupResult.Applied(new CommandResult.Swapped(version));
     }
 
-    private static DedupResult repeat(long version) {
+    private static DedupResult duplicate(long version) {
         return new DedupResult.Duplicate(new CommandResult.Swapped(version));
     }
 
     @Test
-    void remembersEachOfAnEntryOfSeveral() {
+    void deduplicatesEveryCommandOfABatchEntry() {
         try (ApplyBatch batch = machine(engine).newBatch()) {
             batch.beginEntry(++index);
             for (long sequence = 1; sequence <= 3; sequence++) {
                 Command swap = swapping("k", sequence - 1, "a");
                 assertThat(batch.apply(id(sequence, 1), nowMillis, swap))
-                        .isEqualTo(first(sequence));
+                        .isEqualTo(applied(sequence));
             }
-            // Its repeat may have come with it.
+            // A retry can be in the same log entry as the original.
             assertThat(batch.apply(id(2, 1), nowMillis, swapping("k", 1, "a")))
-                    .isEqualTo(repeat(2));
+                    .isEqualTo(duplicate(2));
             batch.commit();
         }
         flushAndReopen();
         for (long sequence = 1; sequence <= 3; sequence++) {
             assertThat(apply(id(sequence, 1), swapping("k", sequence - 1, "a")))
-                    .isEqualTo(repeat(sequence));
+                    .isEqualTo(duplicate(sequence));
         }
     }
 
     @Test
-    void aRepeatIsAnsweredAsTheFirstTimeAndChangesNothing() {
-        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(first(1));
-        assertThat(apply(id(2, 1), swapping("k", 1, "b"))).isEqualTo(first(2));
-        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(repeat(1));
+    void duplicateReturnsOriginalResultAndHasNoEffect() {
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(applied(1));
+        assertThat(apply(id(2, 1), swapping("k", 1, "b"))).isEqualTo(applied(2));
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(duplicate(1));
         assertThat(engine.getVersioned(Bytes.utf8("k")))
                 .isEqualTo(new CasValue(2, Bytes.utf8("b")));
         assertThat(engine.appliedIndex(REGION)).isEqualTo(3);
     }
 
     @Test
-    void aRepeatOfACreateDoesNotComeBackAfterADelete() {
+    void duplicateCreateDoesNotRestoreDeletedKey() {
         apply(id(1, 1), swapping("k", 0, "a"));
-        assertThat(apply(id(2, 1), deleting("k", 1))).isEqualTo(first(0));
-        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(repeat(1));
+        assertThat(apply(id(2, 1), deleting("k", 1))).isEqualTo(applied(0));
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(duplicate(1));
         assertThat(engine.getVersioned(Bytes.utf8("k"))).isNull();
     }
 
     @Test
-    void aRepeatWithinOneBatchIsOne() {
+    void detectsDuplicateWithinOneBatch() {
         try (ApplyBatch batch = machine(engine).newBatch()) {
             assertThat(batch.beginEntry(1).apply(id(1, 1), nowMillis, swapping("k", 0, "a")))
-                    .isEqualTo(first(1));
+                    .isEqualTo(applied(1));
             assertThat(batch.beginEntry(2).apply(id(1, 1), nowMillis, swapping("k", 0, "a")))
-                    .isEqualTo(repeat(1));
+                    .isEqualTo(duplicate(1));
             batch.commit();
         }
     }
 
     @Test
-    void aConflictIsRememberedWithoutItsValue() {
+    void recordsConflictWithoutItsValue() {
         apply(id(1, 1), swapping("k", 0, "a"));
         assertThat(apply(id(2, 1), swapping("k", 0, "b")))
                 .isEqualTo(new DedupResult.Applied(conflict(1, "a")));
@@ -140,17 +140,17 @@ class IdempotentWritesTest extends StateMachineFixture {
     }
 
     @Test
-    void outcomesComeThroughARestartWithTheEffectsTheyBelongTo() {
+    void resultsSurviveRestart() {
         apply(id(1, 1), swapping("k", 0, "a"));
         apply(id(2, 1), new Command.RawPut(Bytes.utf8("r"), Bytes.utf8("v")));
         flushAndReopen();
-        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(repeat(1));
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(duplicate(1));
         assertThat(apply(id(2, 1), new Command.RawPut(Bytes.utf8("r"), Bytes.utf8("v"))))
                 .isEqualTo(new DedupResult.Duplicate(new CommandResult.Written()));
     }
 
     @Test
-    void whatACrashTookIsForgottenWithItsEffectAndReplayed() throws IOException {
+    void crashLosesResultAndEffectTogether() throws IOException {
         apply(id(1, 1), swapping("k", 0, "a"));
         engine.replicas().flush();
         apply(id(2, 1), swapping("k", 1, "b"));
@@ -159,118 +159,119 @@ class IdempotentWritesTest extends StateMachineFixture {
         engine = StorageEngine.open(otherDir, SMALL);
         index = engine.appliedIndex(REGION);
         assertThat(index).isEqualTo(1);
-        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(repeat(1));
-        assertThat(apply(id(2, 1), swapping("k", 1, "b"))).isEqualTo(first(2));
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(duplicate(1));
+        assertThat(apply(id(2, 1), swapping("k", 1, "b"))).isEqualTo(applied(2));
     }
 
     @Test
-    void aBatchThatIsNotCommittedIsNotRemembered() {
+    void doesNotRecordUncommittedBatch() {
         try (ApplyBatch batch = machine(engine).newBatch()) {
             batch.beginEntry(1).apply(id(1, 1), nowMillis, swapping("k", 0, "a"));
         }
-        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(first(1));
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(applied(1));
     }
 
     @Test
-    void aCommandThatIsRefusedIsNotRemembered() {
+    void doesNotRecordRejectedCommand() {
         assertThatThrownBy(() -> apply(id(1, 1), swapping("", 0, "a")))
                 .isInstanceOf(IllegalArgumentException.class);
-        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(first(1));
+        assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isEqualTo(applied(1));
     }
 
     @Test
-    void whatIsBelowTheLowestInFlightIsForgotten() {
+    void expiresResultsBelowLowestInFlight() {
         apply(id(1, 1), swapping("k", 0, "a"));
         apply(id(3, 2), swapping("k", 1, "b"));
         assertThat(apply(id(1, 1), swapping("k", 0, "a"))).isInstanceOf(DedupResult.Expired.class);
-        assertThat(apply(id(2, 2), swapping("k", 2, "c"))).isEqualTo(first(3));
+        assertThat(apply(id(2, 2), swapping("k", 2, "c"))).isEqualTo(applied(3));
     }
 
     @Test
-    void whatIsBelowTheWindowIsForgotten() {
+    void expiresResultsBelowTheWindow() {
         apply(id(1, 1), swapping("k", 0, "a"));
         apply(id(2, 1), swapping("k", 1, "b"));
         apply(id(1 + SessionTable.WINDOW, 1), swapping("k", 2, "c"));
         for (int opened = 0; opened < 2; opened++) {
             assertThat(apply(id(1, 1), swapping("k", 0, "a")))
                     .isInstanceOf(DedupResult.Expired.class);
-            assertThat(apply(id(2, 1), swapping("k", 1, "b"))).isEqualTo(repeat(2));
+            assertThat(apply(id(2, 1), swapping("k", 1, "b"))).isEqualTo(duplicate(2));
             flushAndReopen();
         }
     }
 
     @Test
-    void anIdleSessionIsForgottenAndNotTakenForANewOne() {
+    void expiredSessionIsNotTreatedAsNew() {
         apply(id(1, 1), swapping("k", 0, "a"));
         nowMillis += 500;
         apply(new ClientRequestId(2, START + 100, 1, 1), swapping("l", 0, "a"));
         assertThat(machine(engine).sessions().idleSinceMillis()).isEqualTo(START);
-        forgetIdle(START + 1);
+        expireIdle(START + 1);
         assertThat(machine(engine).sessions().idleSinceMillis()).isEqualTo(START + 500);
         apply(id(3, 3), deleting("unrelated", 0));
         for (int opened = 0; opened < 2; opened++) {
             assertThat(apply(id(1, 1), swapping("k", 0, "a")))
                     .isEqualTo(new DedupResult.Expired(START + 1));
             assertThat(apply(new ClientRequestId(2, START + 100, 1, 1), swapping("l", 0, "a")))
-                    .isEqualTo(repeat(1));
+                    .isEqualTo(duplicate(1));
             flushAndReopen();
         }
         assertThat(apply(new ClientRequestId(CLIENT, START + 1, 1, 1), swapping("k", 1, "b")))
-                .isEqualTo(first(2));
+                .isEqualTo(applied(2));
     }
 
     @Test
-    void ofTooManySessionsTheLongestIdleIsForgotten() {
+    void evictsLeastRecentlyUsedSessionAtTheLimit() {
         for (long client = 1; client <= SessionTable.MAX_SESSIONS; client++) {
             apply(new ClientRequestId(client, START + client, 1, 1), deleting("k", 0));
         }
-        apply(new ClientRequestId(1, START + 1, 1, 1), deleting("k", 0)); // not idle any more
+        // makes this session the most recently used
+        apply(new ClientRequestId(1, START + 1, 1, 1), deleting("k", 0));
         apply(new ClientRequestId(-1, START + 20_000, 1, 1), deleting("k", 0));
         assertThat(apply(new ClientRequestId(2, START + 2, 1, 1), deleting("k", 0)))
                 .isEqualTo(new DedupResult.Expired(START + 3));
         assertThat(apply(new ClientRequestId(1, START + 1, 1, 1), deleting("k", 0)))
-                .isEqualTo(repeat(0));
+                .isEqualTo(duplicate(0));
         assertThat(apply(new ClientRequestId(3, START + 3, 1, 1), deleting("k", 0)))
-                .isEqualTo(repeat(0));
+                .isEqualTo(duplicate(0));
     }
 
     @Test
-    void aSettledWriteNeverHappens() {
-        assertThat(settle(id(1, 1))).isEqualTo(new DedupResult.Fenced());
+    void fencedWriteNeverExecutes() {
+        assertThat(resolve(id(1, 1))).isEqualTo(new DedupResult.Fenced());
         for (int opened = 0; opened < 2; opened++) {
             assertThat(apply(id(1, 1), swapping("k", 0, "a")))
                     .isInstanceOf(DedupResult.Expired.class);
-            assertThat(settle(id(1, 1))).isEqualTo(new DedupResult.Fenced());
+            assertThat(resolve(id(1, 1))).isEqualTo(new DedupResult.Fenced());
             flushAndReopen();
         }
         assertThat(engine.getVersioned(Bytes.utf8("k"))).isNull();
     }
 
     @Test
-    void aWriteThatHasHappenedIsSettledByItsOutcome() {
+    void resolveReturnsResultOfExecutedWrite() {
         apply(id(1, 1), swapping("k", 0, "a"));
-        assertThat(settle(id(1, 1))).isEqualTo(repeat(1));
+        assertThat(resolve(id(1, 1))).isEqualTo(duplicate(1));
     }
 
     @Test
-    void aReplicaMadeFromTablesRemembersTheSame() {
+    void snapshotTransfersDeduplicationRecords() {
         apply(id(1, 1), swapping("k", 0, "a"));
         apply(id(2, 2), swapping("k", 1, "b"));
         nowMillis = START + 77;
         apply(new ClientRequestId(9, START + 9, 4, 3), swapping("k", 0, "x"));
-        forgetIdle(START - 1);
+        expireIdle(START - 1);
         try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
             try (ApplyBatch batch = machine(other).newBatch()) {
                 batch.beginEntry(1).apply(id(1, 1), 5, deleting("old", 0));
                 batch.commit();
             }
-            Path folder = engine.replicas().staging("out");
-            SnapshotFiles tables = engine.replicas().export(REGION, ALL, folder, () -> false);
-            other.replicas().install(REGION, ALL, tables, 0, new byte[] {1}, () -> {});
+            Path directory = engine.replicas().staging("out");
+            SnapshotFiles files = engine.replicas().export(REGION, ALL, directory, () -> false);
+            other.replicas().install(REGION, ALL, files, 0, new byte[] {1}, () -> {});
             assertThat(checksum(other)).isEqualTo(checksum(engine));
             try (ApplyBatch batch = machine(other).newBatch()) {
                 assertThat(batch.beginEntry(9).apply(id(2, 2), nowMillis, swapping("k", 1, "b")))
-                        .isEqualTo(repeat(2));
+                        .isEqualTo(duplicate(2));
                 assertThat(batch.beginEntry(10).apply(id(1, 1), nowMillis, swapping("k", 0, "a")))
                         .isInstanceOf(DedupResult.Expired.class);
                 batch.commit();
@@ -280,7 +281,7 @@ class IdempotentWritesTest extends StateMachineFixture {
     }
 
     @Test
-    void aBatchSwapsDeletesAndChecksAllOrNothing() {
+    void casBatchIsAllOrNothing() {
         swap("a", 0, "1");
         swap("b", 0, "1");
         CasStep change = new CasStep.Swap(Bytes.utf8("a"), 1, Bytes.utf8("2"));
@@ -305,7 +306,7 @@ class IdempotentWritesTest extends StateMachineFixture {
     }
 
     @Test
-    void aBatchWithAKeyTwiceIsRefused() {
+    void rejectsCasBatchWithDuplicateKey() {
         CasStep check = new CasStep.Check(Bytes.utf8("a"), 0);
         assertThatThrownBy(() -> apply(id(1, 1), new Command.CasBatch(List.of(check, check))))
                 .isInstanceOf(IllegalArgumentException.class)

@@ -10,29 +10,29 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a {@link SessionTable} should do, its bounds included, said with plain maps. What it has
- * forgotten when is part of what all replicas agree on, also those of other releases.
+ * A reference model of {@link SessionTable}, including its limits. All replicas must expire the
+ * same records at the same index, even if they run different releases.
  */
 final class ModelSessionTable {
     private static final int WINDOW = 8_192;
     private static final long MAX_BYTES = 32L << 20;
     private static final long OVERHEAD_BYTES = 80;
 
-    private final Map<SessionId, Writes> sessions = new LinkedHashMap<>(); // idle first
+    private final Map<SessionId, Writes> sessions = new LinkedHashMap<>(); // LRU order
     private long clock;
-    private long rememberedFrom;
+    private long retainedFrom;
 
-    /** What can be seen of a session. */
+    /** The observable state of a session. */
     record Known(
-            SessionId id, long lowest, long lastPlace, long bytes, Map<Long, Bytes> outcomes) {}
+            SessionId id, long lowest, long lastPosition, long bytes, Map<Long, Bytes> outcomes) {}
 
     private static final class Writes {
         final TreeMap<Long, Bytes> outcomes = new TreeMap<>();
         long lowest = 1;
         long lastActive;
-        long lastPlace;
+        long lastPosition;
 
-        void forgetBelow(long sequence) {
+        void expireBelow(long sequence) {
             lowest = Math.max(lowest, sequence);
             outcomes.headMap(lowest).clear();
         }
@@ -46,8 +46,8 @@ final class ModelSessionTable {
         }
     }
 
-    long rememberedFrom() {
-        return rememberedFrom;
+    long retainedFrom() {
+        return retainedFrom;
     }
 
     List<Known> known() {
@@ -57,7 +57,7 @@ final class ModelSessionTable {
                     return new Known(
                             entry.getKey(),
                             writes.lowest,
-                            writes.lastPlace,
+                            writes.lastPosition,
                             writes.bytes(),
                             writes.outcomes);
                 })
@@ -70,16 +70,16 @@ final class ModelSessionTable {
         return all;
     }
 
-    void tick(long now) {
+    void advanceClock(long now) {
         clock = Math.max(clock, now);
     }
 
     @Nullable DedupResult find(ClientRequestId id) {
         Writes writes = sessions.get(SessionId.of(id));
         if (writes == null
-                ? id.sessionStartMillis() < rememberedFrom
+                ? id.sessionStartMillis() < retainedFrom
                 : id.sequence() < writes.lowest) {
-            return new DedupResult.Expired(rememberedFrom);
+            return new DedupResult.Expired(retainedFrom);
         }
         Bytes outcome = writes == null ? null : writes.outcomes.get(id.sequence());
         if (outcome == null) {
@@ -90,26 +90,26 @@ final class ModelSessionTable {
                 : new DedupResult.Duplicate(ResultCodec.decode(outcome.unsafeArray()));
     }
 
-    void touch(ClientRequestId id, long place) {
+    void touch(ClientRequestId id, long position) {
         Writes writes = sessions.remove(SessionId.of(id));
         if (writes != null) {
-            writes.forgetBelow(id.lowestInFlight());
+            writes.expireBelow(id.lowestInFlight());
             writes.lastActive = clock;
-            writes.lastPlace = place;
+            writes.lastPosition = position;
             sessions.put(SessionId.of(id), writes);
         }
     }
 
-    void remember(ClientRequestId id, long place, byte[] outcome) {
+    void record(ClientRequestId id, long position, byte[] outcome) {
         Writes writes = sessions.computeIfAbsent(SessionId.of(id), any -> new Writes());
         writes.outcomes.put(id.sequence(), Bytes.wrap(outcome));
-        writes.forgetBelow(id.sequence() - WINDOW + 1);
-        touch(id, place);
+        writes.expireBelow(id.sequence() - WINDOW + 1);
+        touch(id, position);
         while (sessions.size() > 1 && bytes() > MAX_BYTES) {
-            forget(sessions.keySet().iterator().next());
+            evict(sessions.keySet().iterator().next());
         }
         while (writes.outcomes.size() > 1 && bytes() > MAX_BYTES) {
-            writes.forgetBelow(writes.outcomes.firstKey() + 1);
+            writes.expireBelow(writes.outcomes.firstKey() + 1);
         }
     }
 
@@ -117,14 +117,14 @@ final class ModelSessionTable {
         return sessions.values().stream().mapToLong(Writes::bytes).sum();
     }
 
-    void forgetIdle(long before) {
+    void expireIdle(long before) {
         List.copyOf(sessions.entrySet()).stream()
                 .takeWhile(entry -> entry.getValue().lastActive < before)
-                .forEach(entry -> forget(entry.getKey()));
+                .forEach(entry -> evict(entry.getKey()));
     }
 
-    private void forget(SessionId id) {
+    private void evict(SessionId id) {
         sessions.remove(id);
-        rememberedFrom = Math.max(rememberedFrom, id.startMillis() + 1);
+        retainedFrom = Math.max(retainedFrom, id.startMillis() + 1);
     }
 }

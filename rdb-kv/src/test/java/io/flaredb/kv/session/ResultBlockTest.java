@@ -30,7 +30,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** What is remembered of numbered writes is stored in blocks and read back the same. */
+/** Tests that deduplication records are stored in blocks and read back unchanged. */
 class ResultBlockTest extends StateMachineFixture {
     private static final int WINDOW = SessionTable.WINDOW;
     private static final SessionId SESSION = new SessionId(0xfeed, 1_000);
@@ -39,38 +39,38 @@ class ResultBlockTest extends StateMachineFixture {
 
     @TempDir Path otherDir;
 
-    /** One entry of a log, at the index that is its place in it. */
+    /** A log entry. Its position in the list determines its index. */
     private record Entry(ClientRequestId id, Command command) {}
 
     private static ClientRequestId id(long sequence, long lowest) {
         return new ClientRequestId(SESSION.clientId(), SESSION.startMillis(), sequence, lowest);
     }
 
-    /** Each comes to another version. */
+    /** Returns a write whose resulting version equals its sequence number. */
     private static Entry swapping(long sequence, long lowest) {
         return new Entry(
                 id(sequence, lowest),
                 new Command.CompareAndSwap(Bytes.utf8("k"), sequence - 1, Bytes.EMPTY));
     }
 
-    /** Applies what follows the applied index up to {@code end} in one batch. */
+    /** Applies the entries after the applied index, up to {@code end}, in one batch. */
     private List<DedupResult> apply(StorageEngine engine, List<Entry> log, int end) {
-        List<DedupResult> fates = new ArrayList<>();
+        List<DedupResult> outcomes = new ArrayList<>();
         try (ApplyBatch batch = machine(engine).newBatch()) {
             for (int i = (int) engine.appliedIndex(REGION); i < end; i++) {
                 Entry entry = log.get(i);
-                fates.add(batch.beginEntry(i + 1).apply(entry.id(), 5_000 + i, entry.command()));
+                outcomes.add(batch.beginEntry(i + 1).apply(entry.id(), 5_000 + i, entry.command()));
             }
             batch.commit();
         }
-        return fates;
+        return outcomes;
     }
 
-    /** What was not flushed is lost, as in a crash of the machine. */
-    private void crash(Path left) throws IOException {
-        CrashImage.make(dir, left);
+    /** Simulates a machine crash, which loses all unflushed data. */
+    private void crash(Path image) throws IOException {
+        CrashImage.make(dir, image);
         engine.close();
-        dir = left;
+        dir = image;
         engine = StorageEngine.open(dir, SMALL);
     }
 
@@ -102,25 +102,25 @@ class ResultBlockTest extends StateMachineFixture {
     }
 
     @Test
-    void aBatchWritesOneRecordForEachBlock() {
+    void writesOneEntryPerBlock() {
         SessionTable table = new SessionTable(0, 0, List.of());
         SessionDelta changes = new SessionDelta(REGION, table);
-        for (long sequence = 1; sequence <= 256; sequence++) { // of blocks 0 to 16
-            table.remember(id(sequence, 1), sequence, ResultCodec.fenced(), changes);
+        for (long sequence = 1; sequence <= 256; sequence++) { // blocks 0 to 16
+            table.record(id(sequence, 1), sequence, ResultCodec.fenced(), changes);
         }
 
         assertThat(changes.toWriteSet().mutations()).hasSize(17 + 2); // the session and the clock
     }
 
     @Test
-    void batchesThatTouchTheSameBlockKeepEachOthersOutcomes() {
+    void rewritingABlockKeepsEarlierResults() {
         List<Entry> log = new ArrayList<>();
         for (long sequence = 1; sequence <= 40; sequence++) {
             log.add(swapping(sequence, 1));
         }
         for (int end = 1; end <= 40; end++) {
             apply(engine, log, end);
-            if (end % 7 == 0) { // so that some of a block comes from the disk
+            if (end % 7 == 0) { // so that part of a block is loaded from disk
                 flushAndReopen();
             }
         }
@@ -136,7 +136,7 @@ class ResultBlockTest extends StateMachineFixture {
     }
 
     @Test
-    void theWholeWindowIsReadBackWhereverItBegins() {
+    void reloadsFullWindowAtAnyAlignment() {
         int writes = 2 * WINDOW + 3 * ResultBlock.SEQUENCES;
         List<Entry> log = new ArrayList<>();
         for (long sequence = 1; sequence <= writes; sequence++) {
@@ -145,14 +145,15 @@ class ResultBlockTest extends StateMachineFixture {
         for (int end = 101; end < WINDOW; end += 101) {
             apply(engine, log, end);
         }
-        for (int end = writes - 20; end <= writes; end++) { // a window from each of a block's
+        // start the window at every offset of a block
+        for (int end = writes - 20; end <= writes; end++) {
             apply(engine, log, end);
             Map<String, String> before = SessionDump.of(machine(engine));
             assertThat(before).hasSize(2 + WINDOW);
             flushAndReopen();
             assertThat(SessionDump.of(machine(engine))).isEqualTo(before);
         }
-        assertThat(storedBlocks()).isEqualTo(ResultBlock.PLACES);
+        assertThat(storedBlocks()).isEqualTo(ResultBlock.SLOTS);
         log.add(swapping(writes - WINDOW, 1));
         log.add(swapping(writes - WINDOW + 1, 1));
         assertThat(apply(engine, log, writes + 2))
@@ -162,12 +163,12 @@ class ResultBlockTest extends StateMachineFixture {
     }
 
     @Test
-    void aBlockThatLeavesTheWindowWithinItsBatchSparesTheOneInItsPlace() {
+    void expiredBlockDoesNotOverwriteNewerBlockInItsSlot() {
         List<Entry> log = new ArrayList<>();
-        long round = (long) ResultBlock.PLACES * ResultBlock.SEQUENCES;
+        long round = (long) ResultBlock.SLOTS * ResultBlock.SEQUENCES;
         for (long first = 1; first < 40 * round; first += round + 2 * ResultBlock.SEQUENCES) {
             log.add(new Entry(id(first, 1), CREATE));
-            log.add(new Entry(id(first + round, 1), CREATE)); // has the same place
+            log.add(new Entry(id(first + round, 1), CREATE)); // uses the same slot
             apply(engine, log, log.size());
             Map<String, String> before = SessionDump.of(machine(engine));
             assertThat(before).containsKey(SESSION + " " + (first + round));
@@ -177,23 +178,23 @@ class ResultBlockTest extends StateMachineFixture {
     }
 
     @Test
-    void replicasRememberTheSameHoweverTheyCutTheirBatchesAndCrash() throws IOException {
+    void replicasAgreeRegardlessOfBatchingAndCrashes() throws IOException {
         long seed = System.nanoTime();
         System.out.println("seed " + seed);
         Random random = new Random(seed);
         List<Entry> log = randomLog(random, 3_000);
-        List<DedupResult> fates = new ArrayList<>();
+        List<DedupResult> outcomes = new ArrayList<>();
         try (StorageEngine other =
                 StorageEngine.open(Files.createDirectory(otherDir.resolve("other")), SMALL)) {
             for (int end = 1; end <= log.size(); end++) {
-                fates.addAll(apply(other, log, end));
+                outcomes.addAll(apply(other, log, end));
             }
             int crashes = 0;
             for (int from = 0; from < log.size(); from = (int) engine.appliedIndex(REGION)) {
                 int end = Math.min(log.size(), from + 1 + random.nextInt(60));
                 assertThat(apply(engine, log, end))
                         .as("seed %d", seed)
-                        .isEqualTo(fates.subList(from, end));
+                        .isEqualTo(outcomes.subList(from, end));
                 switch (random.nextInt(12)) {
                     case 0, 1 -> engine.replicas().flush();
                     case 2 -> crash(otherDir.resolve("left-" + crashes++));
@@ -211,7 +212,7 @@ class ResultBlockTest extends StateMachineFixture {
     }
 
     @Test
-    void theRecordsOfAForgottenSessionAreDeleted() {
+    void deletesBlocksOfExpiredSession() {
         List<Entry> log = new ArrayList<>();
         for (long sequence = 1; sequence <= 100; sequence++) {
             log.add(swapping(sequence, 1));
@@ -223,7 +224,7 @@ class ResultBlockTest extends StateMachineFixture {
                 batch.beginEntry(i + 1).apply(log.get(i).id(), 5_000, log.get(i).command());
             }
             batch.beginEntry(101)
-                    .expireSessions(Long.MAX_VALUE); // also what it has just remembered
+                    .expireSessions(Long.MAX_VALUE); // includes the results recorded in this batch
             batch.commit();
         }
         engine.replicas().flush();
@@ -232,28 +233,28 @@ class ResultBlockTest extends StateMachineFixture {
     }
 
     @Test
-    void aGarbledBlockIsRefused() {
+    void rejectsCorruptBlock() {
         ResultBlock block = new ResultBlock(0);
-        block.remember(1, ResultCodec.fenced());
+        block.put(1, ResultCodec.fenced());
         byte[] good = block.encode();
-        byte[] far = good.clone();
-        far[Long.BYTES] = ResultBlock.SEQUENCES;
+        byte[] badOffset = good.clone();
+        badOffset[Long.BYTES] = ResultBlock.SEQUENCES;
         byte[] empty = good.clone();
         empty[good.length - 2] = 0; // the length
-        assertGarbled(1, good); // in another's place
-        assertGarbled(0, far);
-        assertGarbled(0, empty);
-        assertGarbled(0, Arrays.copyOf(good, good.length - 1));
+        assertCorrupt(1, good); // the wrong slot
+        assertCorrupt(0, badOffset);
+        assertCorrupt(0, empty);
+        assertCorrupt(0, Arrays.copyOf(good, good.length - 1));
     }
 
-    private static void assertGarbled(int place, byte[] block) {
-        assertThatThrownBy(() ->
-                        ResultBlock.decode(place, ByteBuffer.wrap(block), (outcome, at) -> {}))
+    private static void assertCorrupt(int slot, byte[] block) {
+        assertThatThrownBy(
+                        () -> ResultBlock.decode(slot, ByteBuffer.wrap(block), (outcome, at) -> {}))
                 .isInstanceOf(DataCorruptionException.class);
     }
 
     @Test
-    void aBlockThatIsCutShortOrOfNoSessionStopsTheRegion() {
+    void failsToLoadTruncatedOrOrphanedBlock() {
         apply(engine, List.of(swapping(1, 1)), 1);
         for (SessionId session : List.of(SESSION, new SessionId(1, 1))) {
             Bytes key = Bytes.wrap(SessionKeys.block(REGION, session, 0));
@@ -261,12 +262,14 @@ class ResultBlockTest extends StateMachineFixture {
             overwrite(key, new byte[Long.BYTES + 3]);
             assertThatThrownBy(() -> machine(engine).sessions().table())
                     .isInstanceOf(DataCorruptionException.class)
-                    .hasMessageContaining("requests is garbled");
+                    .hasMessageContaining("requests is corrupt");
             before.forEach(entry -> overwrite(entry.key(), entry.value().unsafeArray()));
         }
     }
 
-    /** Sessions whose sequences come out of order, again, and now and then far ahead. */
+    /**
+     * Generates sessions with reordered and duplicate sequence numbers and occasional large gaps.
+     */
     private static List<Entry> randomLog(Random random, int entries) {
         List<Entry> log = new ArrayList<>();
         long[] next = {1, 1, 1};

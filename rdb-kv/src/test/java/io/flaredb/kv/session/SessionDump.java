@@ -5,27 +5,26 @@ import java.util.HexFormat;
 import java.util.Map;
 import java.util.TreeMap;
 
-/** What a region remembers of numbered writes, in words that can be compared. */
+/** Dumps a region's deduplication records as strings for comparison. */
 final class SessionDump {
     private SessionDump() {}
 
-    /** By session, and by session and sequence. */
+    /** Returns one map entry for the clock, one per session and one per result. */
     static Map<String, String> of(KvStateMachine machine) {
         SessionTable table = machine.sessions().table();
-        Map<String, String> remembered = new TreeMap<>();
-        remembered.put("clock", table.clockMillis() + " " + table.retainedFromMillis());
+        Map<String, String> dump = new TreeMap<>();
+        dump.put("clock", table.clockMillis() + " " + table.retainedFromMillis());
         for (SessionState session : table.sessions()) {
-            remembered.put(
+            dump.put(
                     session.id().toString(),
-                    "from %d, active at %d, place %d"
+                    "from %d, active at %d, position %d"
                             .formatted(
                                     session.lowest(),
                                     session.lastActiveMillis(),
-                                    session.lastPlace()));
+                                    session.lastPosition()));
             session.forEach((outcome, sequence) ->
-                    remembered.put(
-                            session.id() + " " + sequence, HexFormat.of().formatHex(outcome)));
+                    dump.put(session.id() + " " + sequence, HexFormat.of().formatHex(outcome)));
         }
-        return remembered;
+        return dump;
     }
 }

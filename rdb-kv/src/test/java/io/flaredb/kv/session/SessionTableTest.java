@@ -18,16 +18,16 @@ import java.util.Random;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
-/** Random numbered writes of one region, against {@link ModelSessionTable}. */
+/** Compares {@link SessionTable} with {@link ModelSessionTable} on random idempotent writes. */
 class SessionTableTest {
     private static final RegionId REGION = StateMachineFixture.REGION;
 
-    /** So large that some 130 are too many for a table. */
+    /** About 130 of these results exceed the table's size limit. */
     private static final byte[] LARGE =
             ResultCodec.encode(new CommandResult.BatchSwapped(Collections.nCopies(32_768, 1L)));
 
     @Test
-    void decidesRemembersAndStoresWhatPlainMapsDo() {
+    void matchesReferenceModel() {
         long seed = System.nanoTime();
         System.out.println("seed " + seed);
         Random random = new Random(seed);
@@ -37,30 +37,30 @@ class SessionTableTest {
     }
 
     @Test
-    void remembersMoreInABlockThatWasEmpty() {
+    void addsResultToBlockThatWasEmptied() {
         SessionState session = new SessionState(new SessionId(1, 1), 1, 0, 0);
-        session.remember(3, ResultCodec.fenced());
+        session.put(3, ResultCodec.fenced());
         assertThat(session.outcome(3)).isNotNull();
         session.raiseLowest(4);
-        session.remember(5, ResultCodec.fenced());
-        List<Long> remembered = new ArrayList<>();
-        session.forEach((outcome, sequence) -> remembered.add(sequence));
-        assertThat(remembered).containsExactly(5L);
+        session.put(5, ResultCodec.fenced());
+        List<Long> sequences = new ArrayList<>();
+        session.forEach((outcome, sequence) -> sequences.add(sequence));
+        assertThat(sequences).containsExactly(5L);
     }
 
     private static final class Round {
         private final Random random;
         private final String name;
         private final SessionTable table = new SessionTable(0, 0, List.of());
-        private final ModelSessionTable plain = new ModelSessionTable();
+        private final ModelSessionTable model = new ModelSessionTable();
         private final Map<Bytes, byte[]> stored = new HashMap<>();
         private final Client[] clients;
         private final int inFlight;
         private final boolean large;
         private SessionDelta changes = new SessionDelta(REGION, table);
-        private long place;
+        private long position;
 
-        /** Sends writes in order, but for some that are late or come again. */
+        /** A client that sends writes in order, except for some delayed or duplicate ones. */
         private static final class Client {
             long start;
             long next = 1;
@@ -79,20 +79,21 @@ class SessionTableTest {
 
         void run() {
             int client = 0;
-            while (place < 3_000) {
+            while (position < 3_000) {
                 client = random.nextInt(4) == 0 ? random.nextInt(clients.length) : client;
                 write(client);
                 if (random.nextInt(200) == 0) {
-                    long before = place + 1 - random.nextInt(10); // now and then all are idle
+                    long before =
+                            position + 1 - random.nextInt(10); // sometimes expires every session
                     table.expireIdle(before, changes);
-                    plain.forgetIdle(before);
+                    model.expireIdle(before);
                 }
                 if (random.nextInt(30) == 0) {
                     endBatch();
                 }
             }
             endBatch();
-            assertThat(storedOutcomes()).as(name).isEqualTo(plain.outcomes());
+            assertThat(storedOutcomes()).as(name).isEqualTo(model.outcomes());
         }
 
         private void write(int number) {
@@ -106,20 +107,20 @@ class SessionTableTest {
             long lowest = Math.max(0, sequence - inFlight + random.nextInt(2));
             ClientRequestId id =
                     new ClientRequestId(number, client.start, sequence, Math.min(lowest, sequence));
-            table.tick(++place);
-            plain.tick(place);
+            table.advanceClock(++position);
+            model.advanceClock(position);
             DedupResult known = table.find(id);
-            assertThat(known).as(name).isEqualTo(plain.find(id));
+            assertThat(known).as(name).isEqualTo(model.find(id));
             if (known == null) {
                 byte[] outcome = outcome();
-                table.remember(id, place, outcome, changes);
-                plain.remember(id, place, outcome);
+                table.record(id, position, outcome, changes);
+                model.record(id, position, outcome);
             } else {
-                table.touch(id, place, changes);
-                plain.touch(id, place);
+                table.touch(id, position, changes);
+                model.touch(id, position);
             }
             if (known instanceof DedupResult.Expired && random.nextInt(5) == 0) {
-                client.start = place;
+                client.start = position;
                 client.next = 1;
             }
         }
@@ -127,20 +128,20 @@ class SessionTableTest {
         private byte[] outcome() {
             return switch (random.nextInt(10)) {
                 case 0 -> ResultCodec.fenced();
-                case 1, 2, 3, 4 -> ResultCodec.encode(new CommandResult.Swapped(place));
+                case 1, 2, 3, 4 -> ResultCodec.encode(new CommandResult.Swapped(position));
                 default -> large ? LARGE : ResultCodec.encode(new CommandResult.Written());
             };
         }
 
         private void endBatch() {
-            table.noteIdle();
+            table.publishIdleTime();
 
             for (Mutation change : changes.toWriteSet().mutations()) {
                 stored.put(change.key(), change.stored());
             }
             changes = new SessionDelta(REGION, table);
-            assertThat(table.retainedFromMillis()).as(name).isEqualTo(plain.rememberedFrom());
-            assertThat(known()).as(name).isEqualTo(plain.known());
+            assertThat(table.retainedFromMillis()).as(name).isEqualTo(model.retainedFrom());
+            assertThat(known()).as(name).isEqualTo(model.known());
         }
 
         private List<ModelSessionTable.Known> known() {
@@ -152,19 +153,19 @@ class SessionTableTest {
                         new ModelSessionTable.Known(
                                 session.id(),
                                 session.lowest(),
-                                session.lastPlace(),
+                                session.lastPosition(),
                                 session.bytes(),
                                 outcomes));
             }
             return known;
         }
 
-        /** What a restart would find of the sessions that are known. */
+        /** Returns the results that a restart would load for the live sessions. */
         private Map<SessionId, Map<Long, Bytes>> storedOutcomes() {
             Map<SessionId, Map<Long, Bytes>> found = new HashMap<>();
             for (SessionState session : table.sessions()) {
                 Map<Long, Bytes> outcomes = new TreeMap<>();
-                for (int at = 0; at < ResultBlock.PLACES; at++) {
+                for (int at = 0; at < ResultBlock.SLOTS; at++) {
                     byte[] block =
                             stored.get(Bytes.wrap(SessionKeys.block(REGION, session.id(), at)));
                     if (block != null) {

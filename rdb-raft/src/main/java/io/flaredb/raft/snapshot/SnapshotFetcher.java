@@ -107,7 +107,7 @@ public final class SnapshotFetcher implements AutoCloseable {
      */
     private void checkSpace(long bytes) {
         try {
-            replicas.refuseUnlessRoomFor(bytes);
+            replicas.checkSpaceFor(bytes);
         } catch (NotWritableException e) {
             synchronized (this) {
                 if (bytes > 0) {
@@ -122,7 +122,7 @@ public final class SnapshotFetcher implements AutoCloseable {
 
     private synchronized void rejectIfKnownTooLarge() {
         if (tooLargeBytes > 0 && System.nanoTime() - tooLargeNanos < SIZE_CACHE_NANOS) {
-            replicas.refuseUnlessRoomFor(tooLargeBytes);
+            replicas.checkSpaceFor(tooLargeBytes);
         }
         tooLargeBytes = 0;
     }

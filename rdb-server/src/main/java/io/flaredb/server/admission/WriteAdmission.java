@@ -54,8 +54,9 @@ public final class WriteAdmission {
             Executor executor,
             Function<ApplyResult, R> toResult) {
         // ResolveWrite may use reserved disk space, so that clients can still learn their outcomes.
-        if (!(command instanceof RaftCommand.ResolveWrite) || !engine.replicas().isOnReserve()) {
-            engine.replicas().refuseIfFull();
+        if (!(command instanceof RaftCommand.ResolveWrite)
+                || !engine.replicas().isUsingReservedSpace()) {
+            engine.replicas().checkWritable();
         }
         int sizeBytes = RaftCommandCodec.sizeOf(command);
         if (!budget.tryReserve(sizeBytes)) {

@@ -47,7 +47,7 @@ final class DiskStallDetector {
 
     /** Checks for a stall and starts any transfers. Never blocks. */
     void check() {
-        long busyNanos = engine.replicas().busyWithLogsNanos();
+        long busyNanos = engine.replicas().logBusyNanos();
         long now = System.nanoTime();
         // the disk has made progress since the last check
         if (busyNanos < STALL_THRESHOLD_NANOS || busyNanos < now - lastCheckNanos) {

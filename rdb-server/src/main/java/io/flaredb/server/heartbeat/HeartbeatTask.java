@@ -110,7 +110,7 @@ public final class HeartbeatTask implements Runnable {
     @Override
     public void run() {
         try {
-            engine.checkFolder();
+            engine.checkDirectoryNotReplaced();
         } catch (DataCorruptionException e) {
             onFatal.accept(e);
             throw e;
@@ -119,7 +119,8 @@ public final class HeartbeatTask implements Runnable {
         startMaintenanceIfDue();
         // Compact only if that frees enough space, because lagging followers would then need a
         // snapshot.
-        if (engine.replicas().isOnReserve() && engine.replicas().hasLogsToCut()) {
+        if (engine.replicas().isUsingReservedSpace()
+                && engine.replicas().hasReclaimableLogSpace()) {
             regions.compactLogs();
         }
         reportStore();
@@ -194,7 +195,7 @@ public final class HeartbeatTask implements Runnable {
                                 StoreStats.newBuilder()
                                         .setCapacityBytes(stats.diskBytes())
                                         .setAvailableBytes(stats.freeDiskBytes())
-                                        .setUsedBytes(stats.tableBytes())
+                                        .setUsedBytes(stats.sstBytes())
                                         .setRegionCount(regions.all().size())
                                         .setLogPosition(engine.replicas().durableLogPosition())
                                         .setWritable(engine.replicas().notWritableReason() == null))

@@ -212,7 +212,7 @@ public final class PeerRegistry {
                                 other -> other == null ? 0 : other.pendingBytes(clock.nanoTime()))
                         .sum();
         try {
-            engine.replicas().refuseUnlessRoomFor(sizeBytes + otherPendingBytes);
+            engine.replicas().checkSpaceFor(sizeBytes + otherPendingBytes);
         } catch (NotWritableException e) {
             throw new ChangeRejectedException(String.valueOf(e.getMessage()), e);
         }

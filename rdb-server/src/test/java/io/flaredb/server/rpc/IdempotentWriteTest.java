@@ -256,9 +256,9 @@ class IdempotentWriteTest {
     @Test
     void rejectsInvalidRequestId() {
         assertThatThrownBy(() -> swap(id(0), 0, "one"))
-                .hasMessageContaining("INVALID_ARGUMENT: sequence of the request id is 0");
+                .hasMessageContaining("INVALID_ARGUMENT: request ID sequence is 0");
         assertThatThrownBy(() -> resolve(id(1).toBuilder().setLowestInFlight(2).build()))
-                .hasMessageContaining("lowest sequence in flight of the request id is 2");
+                .hasMessageContaining("request ID lowest in-flight sequence is 2");
     }
 
     private RegionId region() {

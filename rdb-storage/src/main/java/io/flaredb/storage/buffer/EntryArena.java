@@ -9,34 +9,37 @@ import java.nio.ByteOrder;
 import java.util.Arrays;
 
 /**
- * Records one behind the other in a few large arrays. As objects each would be six, all over the
- * heap: whoever looks at one waits for memory as often, and the collector copies them one by one.
+ * Stores the entries of the write buffer contiguously in a few large arrays. As objects, each entry
+ * would need six allocations, with a CPU cache miss and garbage collection work for each.
  *
  * <pre>
- *  0        4       8          10       11
- * +--------+-------+----------+--------+-----+-------+
- * | before | value | key size | family | key | value |
- * | i32    | i32   | u16      | u8     |     |       |
- * +--------+-------+----------+--------+-----+-------+
+ *  0          4       8          10       11
+ * +----------+-------+----------+--------+-----+-------+
+ * | previous | value | key size | family | key | value |
+ * | i32      | i32   | u16      | u8     |     |       |
+ * +----------+-------+----------+--------+-----+-------+
  *
- * before  the place of the record that this one replaces, or NONE
- * value   0 and more: its size; -1: the record is deleted; -2, -3...: the first, second... large one
+ * previous  the address of the entry that this one overwrites, or NONE
+ * value     0 or more: the value's size; -1: a deletion; -2, -3...: large value 0, 1...
  * </pre>
  *
- * <p>Family and key together are the record's <i>name</i>. Its <i>place</i> is the number of its
- * array and where it begins there; later records have greater ones. No record ever changes.
+ * <p>An entry's <i>sort key</i> is its column family followed by its key. Its <i>address</i>
+ * combines the chunk number and the offset in that chunk. Later entries have higher addresses.
+ * Entries are immutable.
  *
- * <p>One thread at a time appends. Any thread reads at a place that it has learnt from that one.
+ * <p>One thread at a time appends. Any thread may read an address that the writer has published.
  */
 final class EntryArena {
-    /** The place of no record. */
+    /** The null address. */
     static final int NONE = -1;
 
     private static final int CHUNK_SHIFT = 16;
     private static final int CHUNK_BYTES = 1 << CHUNK_SHIFT;
 
-    /** Larger values stay in their own arrays: to copy them costs more than to find them there. */
-    private static final int MOST_COPIED_BYTES = 1_024;
+    /**
+     * Larger values are referenced instead of copied, because a copy costs more than a cache miss.
+     */
+    private static final int MAX_INLINE_VALUE_BYTES = 1_024;
 
     private static final int VALUE_AT = 4;
     private static final int KEY_SIZE_AT = 8;
@@ -51,15 +54,15 @@ final class EntryArena {
             MethodHandles.byteArrayViewVarHandle(char[].class, ByteOrder.nativeOrder());
     private static final ColumnFamily[] FAMILIES = ColumnFamily.values();
 
-    private final Shelf chunks = new Shelf();
-    private final Shelf largeValues = new Shelf();
+    private final ChunkList chunks = new ChunkList();
+    private final ChunkList largeValues = new ChunkList();
 
-    // Of who appends.
+    // Accessed only by the writer.
     private int end;
     private long largeBytes;
 
-    /** Arrays by number, in the order in which they came. */
-    private static final class Shelf {
+    /** An append-only list of arrays that supports concurrent reads. */
+    private static final class ChunkList {
         private volatile byte[][] arrays = new byte[1][];
         private int count;
 
@@ -73,29 +76,29 @@ final class EntryArena {
     }
 
     /**
-     * Appends a record, and returns its place. If it throws, there is none.
+     * Appends an entry and returns its address. If this method throws, no entry was appended.
      *
-     * @param change with a key of at most 60 KiB
-     * @throws ArithmeticException if there are 2 GiB, large values not counted
+     * @param change its key must be at most 60 KiB
+     * @throws ArithmeticException if the arena has reached 2 GiB, excluding large values
      */
-    int append(Mutation change, int before) {
+    int append(Mutation change, int previous) {
         byte[] key = change.key().unsafeArray();
         byte[] stored = change.stored();
         int value = stored == null ? DELETED : stored.length;
-        if (stored != null && stored.length > MOST_COPIED_BYTES) {
+        if (stored != null && stored.length > MAX_INLINE_VALUE_BYTES) {
             value = FIRST_LARGE - largeValues.add(stored);
             largeBytes += stored.length;
         }
         int size = KEY_AT + key.length + Math.max(0, value);
-        int place = end;
-        if (size > (chunks.count << CHUNK_SHIFT) - place) {
-            place = Math.multiplyExact(chunks.count + 1, CHUNK_BYTES) - CHUNK_BYTES;
+        int address = end;
+        if (size > (chunks.count << CHUNK_SHIFT) - address) {
+            address = Math.multiplyExact(chunks.count + 1, CHUNK_BYTES) - CHUNK_BYTES;
             chunks.add(new byte[CHUNK_BYTES]);
-            end = place;
+            end = address;
         }
-        byte[] chunk = chunk(place);
-        int at = offset(place);
-        I32.set(chunk, at, before);
+        byte[] chunk = chunk(address);
+        int at = offset(address);
+        I32.set(chunk, at, previous);
         I32.set(chunk, at + VALUE_AT, value);
         U16.set(chunk, at + KEY_SIZE_AT, (char) key.length);
         chunk[at + FAMILY_AT] = (byte) change.family().ordinal();
@@ -103,72 +106,72 @@ final class EntryArena {
         if (stored != null && value > 0) {
             System.arraycopy(stored, 0, chunk, at + KEY_AT + key.length, value);
         }
-        end = place + size;
-        return place;
+        end = address + size;
+        return address;
     }
 
-    /** Greater than all places, and no greater than the next one. For who appends. */
+    /** Returns a bound above all addresses in use and not above the next address. Writer only. */
     int end() {
         return end;
     }
 
-    /** The memory that all records take. For who appends. */
+    /** Returns the memory used by all entries. Writer only. */
     long bytes() {
         return end + largeBytes;
     }
 
-    /** The array that has the record's name. */
-    byte[] chunk(int place) {
-        return chunks.arrays[place >>> CHUNK_SHIFT];
+    /** Returns the array that contains the entry's sort key. */
+    byte[] chunk(int address) {
+        return chunks.arrays[address >>> CHUNK_SHIFT];
     }
 
-    private static int offset(int place) {
-        return place & CHUNK_BYTES - 1;
+    private static int offset(int address) {
+        return address & CHUNK_BYTES - 1;
     }
 
-    /** Where the name begins in its {@link #chunk}. */
-    static int nameAt(int place) {
-        return offset(place) + FAMILY_AT;
+    /** Returns the offset of the sort key in its {@link #chunk}. */
+    static int sortKeyAt(int address) {
+        return offset(address) + FAMILY_AT;
     }
 
-    int nameSize(int place) {
-        return 1 + keySize(place);
+    int sortKeySize(int address) {
+        return 1 + keySize(address);
     }
 
-    /** Where the key begins in its {@link #chunk}. */
-    static int keyAt(int place) {
-        return offset(place) + KEY_AT;
+    /** Returns the offset of the key in its {@link #chunk}. */
+    static int keyAt(int address) {
+        return offset(address) + KEY_AT;
     }
 
-    int keySize(int place) {
-        return (char) U16.get(chunk(place), offset(place) + KEY_SIZE_AT);
+    int keySize(int address) {
+        return (char) U16.get(chunk(address), offset(address) + KEY_SIZE_AT);
     }
 
-    ColumnFamily family(int place) {
-        return FAMILIES[chunk(place)[nameAt(place)]];
+    ColumnFamily family(int address) {
+        return FAMILIES[chunk(address)[sortKeyAt(address)]];
     }
 
-    int before(int place) {
-        return (int) I32.get(chunk(place), offset(place));
+    int previous(int address) {
+        return (int) I32.get(chunk(address), offset(address));
     }
 
-    boolean isOf(int place, ColumnFamily family, byte[] key) {
-        int at = keyAt(place);
-        return family(place) == family
-                && Arrays.equals(chunk(place), at, at + keySize(place), key, 0, key.length);
+    boolean hasKey(int address, ColumnFamily family, byte[] key) {
+        int at = keyAt(address);
+        return family(address) == family
+                && Arrays.equals(chunk(address), at, at + keySize(address), key, 0, key.length);
     }
 
-    private int value(int place) {
-        return (int) I32.get(chunk(place), offset(place) + VALUE_AT);
+    private int value(int address) {
+        return (int) I32.get(chunk(address), offset(address) + VALUE_AT);
     }
 
-    boolean isDeleted(int place) {
-        return value(place) == DELETED;
+    boolean isDeleted(int address) {
+        return value(address) == DELETED;
     }
 
-    /** Of a record that is not deleted. */
-    int valueSize(int place) {
-        int value = value(place);
+    /** Returns the size of the value. The entry must not be a deletion. */
+    int valueSize(int address) {
+        int value = value(address);
         return value >= 0 ? value : large(value).length;
     }
 
@@ -176,28 +179,30 @@ final class EntryArena {
         return largeValues.arrays[FIRST_LARGE - value];
     }
 
-    /** Of a record that is not deleted. */
-    void copyValue(int place, byte[] into, int at) {
-        int value = value(place);
+    /** Copies the value. The entry must not be a deletion. */
+    void copyValue(int address, byte[] into, int at) {
+        int value = value(address);
         if (value >= 0) {
-            System.arraycopy(chunk(place), keyAt(place) + keySize(place), into, at, value);
+            System.arraycopy(chunk(address), keyAt(address) + keySize(address), into, at, value);
         } else {
             System.arraycopy(large(value), 0, into, at, large(value).length);
         }
     }
 
-    Mutation change(int place) {
-        int at = keyAt(place);
-        return change(place, Bytes.wrap(Arrays.copyOfRange(chunk(place), at, at + keySize(place))));
+    Mutation mutation(int address) {
+        int at = keyAt(address);
+        return mutation(
+                address, Bytes.wrap(Arrays.copyOfRange(chunk(address), at, at + keySize(address))));
     }
 
-    /** The same for who has the record's key. */
-    Mutation change(int place, Bytes key) {
-        int value = value(place);
+    /** Returns the entry as a mutation, reusing the caller's copy of the key. */
+    Mutation mutation(int address, Bytes key) {
+        int value = value(address);
         if (value < 0) {
-            return new Mutation(family(place), key, value == DELETED ? null : large(value));
+            return new Mutation(family(address), key, value == DELETED ? null : large(value));
         }
-        int at = keyAt(place) + key.size();
-        return new Mutation(family(place), key, Arrays.copyOfRange(chunk(place), at, at + value));
+        int at = keyAt(address) + key.size();
+        return new Mutation(
+                family(address), key, Arrays.copyOfRange(chunk(address), at, at + value));
     }
 }

@@ -6,60 +6,60 @@ import java.nio.ByteOrder;
 import java.util.Arrays;
 
 /**
- * Sorts {@link EntryArena} by their names: by column family, then by key. A comparator would read
- * two names at each step, which are all over the memory. Here each is read twice, and numbers are
- * sorted: of each name the bytes behind what all begin with, as far as they fit above the record's
- * number. Records that have the same are sorted among themselves, so no byte of a name is read much
- * more often than that.
+ * Sorts the entries of an {@link EntryArena} by column family and then by key.
+ *
+ * <p>A comparison sort would read two scattered keys at every step. This class instead sorts an
+ * array of longs. Each holds the first bytes after the common prefix, followed by the entry's
+ * index. Entries that tie are sorted recursively, so each key byte is read only about twice.
  */
 final class KeySorter {
     private static final VarHandle WORD =
             MethodHandles.byteArrayViewVarHandle(long[].class, ByteOrder.BIG_ENDIAN);
 
-    /** So many are sorted as quickly by comparing them. */
-    private static final int FEW = 16;
+    /** Up to this many entries, a comparison sort is equally fast. */
+    private static final int COMPARISON_SORT_THRESHOLD = 16;
 
-    private final EntryArena records;
-    private final int[] places;
+    private final EntryArena arena;
+    private final int[] addresses;
 
-    private KeySorter(EntryArena records, int[] places) {
-        this.records = records;
-        this.places = places;
+    private KeySorter(EntryArena arena, int[] addresses) {
+        this.arena = arena;
+        this.addresses = addresses;
     }
 
-    static void sort(EntryArena records, int[] places) {
-        new KeySorter(records, places).sort(0, places.length);
+    static void sort(EntryArena arena, int[] addresses) {
+        new KeySorter(arena, addresses).sort(0, addresses.length);
     }
 
     private void sort(int from, int to) {
         int count = to - from;
-        if (count <= FEW) {
+        if (count <= COMPARISON_SORT_THRESHOLD) {
             sortByComparing(from, to);
             return;
         }
-        long numbers = Long.highestOneBit(count) * 2 - 1; // a mask
-        int shared = sharedBytes(from, to);
+        long indexMask = Long.highestOneBit(count) * 2 - 1;
+        int shared = commonPrefixLength(from, to);
         long[] order = new long[count];
         for (int i = 0; i < count; i++) {
-            // The sort takes the numbers for signed ones.
-            long word = wordAt(places[from + i], shared) ^ Long.MIN_VALUE;
-            order[i] = (word & ~numbers) | i;
+            // Flip the sign bit, because Arrays.sort compares signed values.
+            long word = wordAt(addresses[from + i], shared) ^ Long.MIN_VALUE;
+            order[i] = (word & ~indexMask) | i;
         }
         Arrays.sort(order);
-        int[] unsorted = Arrays.copyOfRange(places, from, to);
-        int same = 0; // where those begin that have the same word as the current one
+        int[] unsorted = Arrays.copyOfRange(addresses, from, to);
+        int runStart = 0; // the start of the current run of equal words
         for (int i = 0; i < count; i++) {
-            places[from + i] = unsorted[(int) (order[i] & numbers)];
-            if (((order[i] ^ order[same]) & ~numbers) != 0) {
-                sortSame(from + same, from + i, count);
-                same = i;
+            addresses[from + i] = unsorted[(int) (order[i] & indexMask)];
+            if (((order[i] ^ order[runStart]) & ~indexMask) != 0) {
+                sortTies(from + runStart, from + i, count);
+                runStart = i;
             }
         }
-        sortSame(from + same, to, count);
+        sortTies(from + runStart, to, count);
     }
 
-    private void sortSame(int from, int to, int among) {
-        if (to - from == among) { // the shortest one ends where they begin to differ
+    private void sortTies(int from, int to, int parentCount) {
+        if (to - from == parentCount) { // no progress: the shortest key ends at the common prefix
             sortByComparing(from, to);
         } else if (to - from > 1) {
             sort(from, to);
@@ -68,50 +68,50 @@ final class KeySorter {
 
     private void sortByComparing(int from, int to) {
         Integer[] boxed = new Integer[to - from];
-        Arrays.setAll(boxed, i -> places[from + i]);
+        Arrays.setAll(boxed, i -> addresses[from + i]);
         Arrays.sort(boxed, this::compare);
         for (int i = 0; i < boxed.length; i++) {
-            places[from + i] = boxed[i];
+            addresses[from + i] = boxed[i];
         }
     }
 
     private int compare(int one, int other) {
-        int at = EntryArena.nameAt(one);
-        int otherAt = EntryArena.nameAt(other);
+        int at = EntryArena.sortKeyAt(one);
+        int otherAt = EntryArena.sortKeyAt(other);
         return Arrays.compareUnsigned(
-                records.chunk(one),
+                arena.chunk(one),
                 at,
-                at + records.nameSize(one),
-                records.chunk(other),
+                at + arena.sortKeySize(one),
+                arena.chunk(other),
                 otherAt,
-                otherAt + records.nameSize(other));
+                otherAt + arena.sortKeySize(other));
     }
 
-    private int sharedBytes(int from, int to) {
-        byte[] first = records.chunk(places[from]);
-        int firstAt = EntryArena.nameAt(places[from]);
-        int shared = records.nameSize(places[from]);
+    private int commonPrefixLength(int from, int to) {
+        byte[] first = arena.chunk(addresses[from]);
+        int firstAt = EntryArena.sortKeyAt(addresses[from]);
+        int shared = arena.sortKeySize(addresses[from]);
         for (int i = from + 1; i < to && shared > 0; i++) {
-            int at = EntryArena.nameAt(places[i]);
-            int most = Math.min(shared, records.nameSize(places[i]));
+            int at = EntryArena.sortKeyAt(addresses[i]);
+            int maxLength = Math.min(shared, arena.sortKeySize(addresses[i]));
             int different =
                     Arrays.mismatch(
                             first,
                             firstAt,
-                            firstAt + most,
-                            records.chunk(places[i]),
+                            firstAt + maxLength,
+                            arena.chunk(addresses[i]),
                             at,
-                            at + most);
-            shared = different < 0 ? most : different;
+                            at + maxLength);
+            shared = different < 0 ? maxLength : different;
         }
         return shared;
     }
 
-    /** Eight bytes of a name as a number, zeros for those behind its end. */
-    private long wordAt(int place, int skipped) {
-        byte[] chunk = records.chunk(place);
-        int at = EntryArena.nameAt(place) + skipped;
-        int left = records.nameSize(place) - skipped;
+    /** Returns eight bytes of a sort key as a number, padded with zeros. */
+    private long wordAt(int address, int skipped) {
+        byte[] chunk = arena.chunk(address);
+        int at = EntryArena.sortKeyAt(address) + skipped;
+        int left = arena.sortKeySize(address) - skipped;
         if (left >= Long.BYTES) {
             return (long) WORD.get(chunk, at);
         }

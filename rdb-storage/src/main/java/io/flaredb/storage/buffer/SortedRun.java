@@ -7,44 +7,46 @@ import java.util.Arrays;
 import java.util.Map;
 
 /**
- * Some of {@link EntryArena}, by column family and in the order of their keys. Each element is made
- * anew whenever it is asked for. Immutable.
+ * An immutable view of entries in an {@link EntryArena}, sorted by column family and then by key.
+ * Every access creates a new {@link Mutation}.
  */
 public final class SortedRun extends AbstractList<Mutation> {
-    private final EntryArena records;
-    private final int[] places;
+    private final EntryArena arena;
+    private final int[] addresses;
 
-    /** The same places. What need not go by keys goes by these: memory is read ahead then. */
+    /** The same addresses in memory order, which is faster to read because the CPU can prefetch. */
     private final int[] ascending;
 
     /**
-     * @param places in any order; the array is taken over
+     * Sorts the entries.
+     *
+     * @param addresses in any order; this object takes ownership of the array
      */
-    SortedRun(EntryArena records, int[] places) {
-        Arrays.sort(places);
-        this.ascending = places.clone();
-        KeySorter.sort(records, places);
-        this.records = records;
-        this.places = places;
+    SortedRun(EntryArena arena, int[] addresses) {
+        Arrays.sort(addresses);
+        this.ascending = addresses.clone();
+        KeySorter.sort(arena, addresses);
+        this.arena = arena;
+        this.addresses = addresses;
     }
 
     @Override
     public Mutation get(int index) {
-        return records.change(places[index]);
+        return arena.mutation(addresses[index]);
     }
 
     @Override
     public int size() {
-        return places.length;
+        return addresses.length;
     }
 
-    /** The same records, quicker to go through. */
+    /** Returns the entries in memory order, which is faster to iterate. */
     public Iterable<Mutation> inAnyOrder() {
-        return () -> Arrays.stream(ascending).mapToObj(records::change).iterator();
+        return () -> Arrays.stream(ascending).mapToObj(arena::mutation).iterator();
     }
 
-    /** As {@link WriteBatchEncoder#of}. */
+    /** Encodes the entries as a RocksDB write batch. See {@link WriteBatchEncoder#of}. */
     public byte[] asBatch(Map<ColumnFamily, Integer> ids) {
-        return WriteBatchEncoder.of(records, places, ascending, ids);
+        return WriteBatchEncoder.of(arena, addresses, ascending, ids);
     }
 }

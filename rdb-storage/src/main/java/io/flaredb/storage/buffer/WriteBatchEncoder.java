@@ -4,24 +4,26 @@ import io.flaredb.storage.ColumnFamily;
 import java.util.Map;
 
 /**
- * Many records as the bytes of one RocksDB batch. Its own methods make the same, but enter native
- * code for each record, which costs three times as much as all the rest.
+ * Encodes entries in RocksDB's {@code WriteBatch} format. The {@code WriteBatch} methods produce
+ * the same bytes, but make one JNI call per entry, which costs three times as much as all the other
+ * work.
  *
  * <pre>
- * [number in the log u64, RocksDB's business][n u32] n x
+ * [sequence number u64, set by RocksDB][n u32] n x
  *       [1]        [key][value]     a put in column family 0
- *       [5][family][key][value]     and in others
- *       [0]        [key]            a deletion in column family 0
- *       [4][family][key]            and in others
+ *       [5][family][key][value]     a put in another column family
+ *       [0]        [key]            a delete in column family 0
+ *       [4][family][key]            a delete in another column family
  * </pre>
  *
- * <p>Keys and values have their length before them; lengths and families are varints, the other
- * numbers little-endian. (RocksDB, db/write_batch.cc. Its logs have the same, so it has to stay.)
+ * <p>Keys and values are length-prefixed. Lengths and column family IDs are varints, and the other
+ * numbers are little-endian. See RocksDB's db/write_batch.cc. The format is stable because the WAL
+ * also uses it.
  */
 final class WriteBatchEncoder {
     private static final byte DELETION = 0;
     private static final byte PUT = 1;
-    private static final byte IN_FAMILY = 4; // more than in column family 0
+    private static final byte IN_FAMILY = 4; // added to the tag for other column families
 
     private static final int COUNT_AT = Long.BYTES;
     private static final int HEADER_BYTES = COUNT_AT + Integer.BYTES;
@@ -36,29 +38,31 @@ final class WriteBatchEncoder {
     }
 
     /**
-     * @param places of the records that it is to have, in their order
-     * @param ascending the same places, in the order in which they are quickest to read
-     * @param ids RocksDB's numbers of the column families
-     * @throws ArithmeticException if it is more than fits an array
+     * Encodes a batch.
+     *
+     * @param addresses the entries to encode, in batch order
+     * @param ascending the same addresses in memory order, which is faster to read
+     * @param ids RocksDB's column family IDs
+     * @throws ArithmeticException if the batch does not fit in an array
      */
     static byte[] of(
-            EntryArena records, int[] places, int[] ascending, Map<ColumnFamily, Integer> ids) {
-        WriteBatchEncoder batch = new WriteBatchEncoder(size(records, ascending, ids));
+            EntryArena arena, int[] addresses, int[] ascending, Map<ColumnFamily, Integer> ids) {
+        WriteBatchEncoder batch = new WriteBatchEncoder(size(arena, ascending, ids));
         for (int i = 0; i < Integer.BYTES; i++) {
-            batch.bytes[COUNT_AT + i] = (byte) (places.length >>> (i * Byte.SIZE));
+            batch.bytes[COUNT_AT + i] = (byte) (addresses.length >>> (i * Byte.SIZE));
         }
-        for (int place : places) {
-            batch.add(records, place, id(records.family(place), ids));
+        for (int address : addresses) {
+            batch.add(arena, address, id(arena.family(address), ids));
         }
         return batch.bytes;
     }
 
-    private static int size(EntryArena records, int[] places, Map<ColumnFamily, Integer> ids) {
+    private static int size(EntryArena arena, int[] addresses, Map<ColumnFamily, Integer> ids) {
         long size = HEADER_BYTES;
-        for (int place : places) {
-            int id = id(records.family(place), ids);
-            size += 1 + (id == 0 ? 0 : varintSize(id)) + sizeWithLength(records.keySize(place));
-            size += records.isDeleted(place) ? 0 : sizeWithLength(records.valueSize(place));
+        for (int address : addresses) {
+            int id = id(arena.family(address), ids);
+            size += 1 + (id == 0 ? 0 : varintSize(id)) + sizeWithLength(arena.keySize(address));
+            size += arena.isDeleted(address) ? 0 : sizeWithLength(arena.valueSize(address));
         }
         return Math.toIntExact(size);
     }
@@ -80,22 +84,22 @@ final class WriteBatchEncoder {
         return (bits + VARINT_BITS - 1) / VARINT_BITS;
     }
 
-    private void add(EntryArena records, int place, int id) {
-        byte kind = records.isDeleted(place) ? DELETION : PUT;
+    private void add(EntryArena arena, int address, int id) {
+        byte kind = arena.isDeleted(address) ? DELETION : PUT;
         if (id == 0) {
             bytes[end++] = kind;
         } else {
             bytes[end++] = (byte) (kind + IN_FAMILY);
             addVarint(id);
         }
-        int keySize = records.keySize(place);
+        int keySize = arena.keySize(address);
         addVarint(keySize);
-        System.arraycopy(records.chunk(place), EntryArena.keyAt(place), bytes, end, keySize);
+        System.arraycopy(arena.chunk(address), EntryArena.keyAt(address), bytes, end, keySize);
         end += keySize;
         if (kind == PUT) {
-            int valueSize = records.valueSize(place);
+            int valueSize = arena.valueSize(address);
             addVarint(valueSize);
-            records.copyValue(place, bytes, end);
+            arena.copyValue(address, bytes, end);
             end += valueSize;
         }
     }

@@ -13,138 +13,147 @@ import org.jspecify.annotations.Nullable;
 import org.rocksdb.RocksDBException;
 
 /**
- * Records that are written and not in RocksDB yet. There they would have to be put in order, each
- * at the cost of a search through a memtable; here they are only hashed. They go there many at a
- * time, in the order of their keys, which is a fraction of the work, and of those written twice
- * only the last.
+ * Buffers applied writes in a hash table before they are written to RocksDB. A hash insert is much
+ * cheaper than a memtable insert. The buffer is drained in large sorted batches, which RocksDB
+ * inserts faster, and only the last write to each key is kept.
  *
- * <p>Who needs more than single records, so an order or a moment that holds still, {@link #drain
- * settles} first. So does who changes in RocksDB itself what may be here.
+ * <p>Point reads use {@link #find}. A caller must {@link #drain} the buffer before it iterates,
+ * takes a snapshot, or writes directly to RocksDB any key that may be buffered.
  *
- * <p>All of a batch is seen at once. Nothing is seen in RocksDB of what was settled before all of
- * it is.
+ * <p>Each added batch becomes visible atomically, and each drain is one atomic RocksDB write.
  *
- * <p>In memory only, as what is written to RocksDB without a log: a crash takes both back to a
- * moment at which they had been settled and flushed. Thread-safe.
+ * <p>The buffer is not durable, like any RocksDB write without the WAL. A crash loses everything
+ * that has not been both drained and flushed. Thread-safe.
  */
 public final class WriteBuffer implements AutoCloseable {
-    /** From so many times the wanted size on, writers wait: RocksDB does not keep up. */
-    private static final int PATIENCE = 2;
+    /** Backpressure: writers block when the buffer reaches this multiple of the drain threshold. */
+    private static final int BACKPRESSURE_FACTOR = 2;
 
     private final Destination rocks;
-    private final long enoughBytes;
-    private final Object adding = new Object(); // held by who adds to the filling table, or turns
-    private final AtomicBoolean summoned = new AtomicBoolean(); // the thread of settler has work
-    private final ExecutorService settler;
+    private final long drainThresholdBytes;
+    private final Object addLock = new Object(); // held to add to or swap the active table
+    private final AtomicBoolean drainScheduled =
+            new AtomicBoolean(); // a background drain is queued
+    private final ExecutorService drainExecutor;
     private volatile Tables tables = new Tables(new WriteBufferIndex(0), null);
-    private volatile @Nullable RocksDBException failure; // then nothing is settled any more
+    private volatile @Nullable RocksDBException failure; // a permanent failure; stops all drains
 
-    /** Takes records over: all of them, or none and an exception. */
+    /** Receives drained entries. A write is atomic: if it throws, nothing was written. */
     public interface Destination {
         void write(SortedRun inOrder) throws RocksDBException;
     }
 
     /**
-     * @param settling on its way to RocksDB, which may have it or not; null: nothing is
+     * The two hash tables of the buffer.
+     *
+     * @param draining the table being drained, which RocksDB may already contain; null if there is
+     *     none
      */
-    private record Tables(WriteBufferIndex filling, @Nullable WriteBufferIndex settling) {}
+    private record Tables(WriteBufferIndex active, @Nullable WriteBufferIndex draining) {}
 
     /**
-     * @param enoughBytes from how many on they go to RocksDB by themselves
+     * Creates a buffer.
+     *
+     * @param drainThresholdBytes the size at which a background drain starts
      */
-    public WriteBuffer(Destination rocks, long enoughBytes) {
-        this(rocks, enoughBytes, Thread.ofPlatform().daemon().name("records-to-rocksdb").factory());
+    public WriteBuffer(Destination rocks, long drainThresholdBytes) {
+        this(
+                rocks,
+                drainThresholdBytes,
+                Thread.ofPlatform().daemon().name("write-buffer-drain").factory());
     }
 
-    /** With another source of its thread, for tests. */
-    WriteBuffer(Destination rocks, long enoughBytes, ThreadFactory threads) {
+    /** Creates a buffer with a custom thread factory, for tests. */
+    WriteBuffer(Destination rocks, long drainThresholdBytes, ThreadFactory threads) {
         this.rocks = rocks;
-        this.enoughBytes = enoughBytes;
-        this.settler = Executors.newSingleThreadExecutor(threads);
+        this.drainThresholdBytes = drainThresholdBytes;
+        this.drainExecutor = Executors.newSingleThreadExecutor(threads);
     }
 
-    /** What became of a record here; null: RocksDB is to be asked. Never waits. */
+    /** Returns the key's buffered mutation, or null if RocksDB must be read. Never blocks. */
     public @Nullable Mutation find(ColumnFamily family, Bytes key) {
-        Tables now = tables;
-        Mutation found = now.filling.find(family, key);
-        return found == null && now.settling != null ? now.settling.find(family, key) : found;
+        Tables current = tables;
+        Mutation found = current.active.find(family, key);
+        return found == null && current.draining != null
+                ? current.draining.find(family, key)
+                : found;
     }
 
-    /** As {@link WriteBufferIndex#prefetch}. */
+    /** See {@link WriteBufferIndex#prefetch}. */
     public void prefetch(ColumnFamily family, List<Bytes> keys) {
-        Tables now = tables;
-        now.filling.prefetch(family, keys);
-        if (now.settling != null) {
-            now.settling.prefetch(family, keys);
+        Tables current = tables;
+        current.active.prefetch(family, keys);
+        if (current.draining != null) {
+            current.draining.prefetch(family, keys);
         }
     }
 
     /**
-     * Writes all of {@code changes}. Waits for RocksDB only if it has not kept up, or if an error
-     * has cut the last batch short.
+     * Adds the changes atomically. Blocks on a drain only if the buffer is full or an error
+     * interrupted the previous batch.
      *
-     * @throws RocksDBException if it has failed before to take records over; then nothing is
-     *     written
+     * @throws RocksDBException if a drain has failed; nothing is written
      */
     public void add(List<Mutation> changes) throws RocksDBException {
         if (failure != null) {
             throw failure;
         }
-        while (!addIfThereIsRoom(changes)) {
-            settleAndTurn();
+        while (!tryAdd(changes)) {
+            swapAndDrain();
         }
     }
 
-    private boolean addIfThereIsRoom(List<Mutation> changes) {
+    private boolean tryAdd(List<Mutation> changes) {
         long bytes;
-        synchronized (adding) {
-            WriteBufferIndex filling = tables.filling;
-            if (filling.bytes() >= PATIENCE * enoughBytes || filling.isCutShort()) {
+        synchronized (addLock) {
+            WriteBufferIndex active = tables.active;
+            if (active.bytes() >= BACKPRESSURE_FACTOR * drainThresholdBytes
+                    || active.hasIncompleteBatch()) {
                 return false;
             }
-            filling.add(changes);
-            bytes = filling.bytes();
+            active.add(changes);
+            bytes = active.bytes();
         }
-        if (bytes >= enoughBytes && summoned.compareAndSet(false, true)) {
+        if (bytes >= drainThresholdBytes && drainScheduled.compareAndSet(false, true)) {
             try {
-                settler.execute(this::settleForWriters);
-            } catch (OutOfMemoryError e) { // there is no thread to be had just now
-                summoned.set(false); // the next writer tries again, or settles itself
+                drainExecutor.execute(this::drainInBackground);
+            } catch (OutOfMemoryError e) { // the drain thread could not be started
+                drainScheduled.set(false); // the next writer retries, or drains the buffer itself
             }
         }
         return true;
     }
 
-    private void settleForWriters() {
-        summoned.set(false);
+    private void drainInBackground() {
+        drainScheduled.set(false);
         try {
             drain();
         } catch (RocksDBException e) {
-            // Whoever writes next is told.
+            // The failure is reported to a later writer.
         }
     }
 
     /**
-     * Returns once RocksDB has all that was written before the call.
+     * Blocks until RocksDB contains every write that was added before the call.
      *
-     * @throws RocksDBException if it does not take it; reads of single records go on
+     * @throws RocksDBException if RocksDB rejects the write; point reads continue to work
      */
     public void drain() throws RocksDBException {
-        Tables now = tables;
-        if (now.settling != null || !now.filling.isEmpty()) {
-            settleAndTurn();
+        Tables current = tables;
+        if (current.draining != null || !current.active.isEmpty()) {
+            swapAndDrain();
         }
     }
 
-    private synchronized void settleAndTurn() throws RocksDBException {
+    private synchronized void swapAndDrain() throws RocksDBException {
         if (failure != null) {
             throw failure;
         }
-        WriteBufferIndex left = tables.settling;
-        if (left != null) { // the last attempt failed: RocksDB may have it or not
-            write(left);
+        WriteBufferIndex leftover = tables.draining;
+        if (leftover != null) { // the previous drain failed, with an unknown outcome
+            write(leftover);
         }
-        write(turn());
+        write(swap());
     }
 
     private void write(WriteBufferIndex full) throws RocksDBException {
@@ -152,33 +161,33 @@ public final class WriteBuffer implements AutoCloseable {
             try {
                 rocks.write(full.inOrder());
             } catch (RocksDBException e) {
-                // It takes them once there is space.
+                // A full disk and a write stall are temporary, so the drain can be retried.
                 if (!RocksErrors.isDiskFull(e) && !RocksErrors.isStall(e)) {
                     failure = e;
                 }
                 throw e;
             }
         }
-        tables = new Tables(tables.filling, null);
+        tables = new Tables(tables.active, null);
     }
 
-    /** The table that was being filled; nothing is added to it any more. */
-    private WriteBufferIndex turn() {
-        synchronized (adding) {
-            WriteBufferIndex full = tables.filling;
+    /** Replaces the active table with an empty one and returns the old table. */
+    private WriteBufferIndex swap() {
+        synchronized (addLock) {
+            WriteBufferIndex full = tables.active;
             tables = new Tables(new WriteBufferIndex(full.keys()), full);
             return full;
         }
     }
 
-    /** Settles if that is possible. Nothing may be written any more. */
+    /** Drains the buffer if possible. No writes may follow. */
     @Override
     public void close() {
         try {
             drain();
         } catch (RocksDBException e) {
-            // As after a crash: the log has it.
+            // The writes are recovered from the Raft log, as after a crash.
         }
-        settler.close(); // waits
+        drainExecutor.close(); // waits for the drain thread
     }
 }

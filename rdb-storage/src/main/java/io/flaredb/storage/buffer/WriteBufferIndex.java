@@ -13,95 +13,99 @@ import java.util.concurrent.ThreadLocalRandom;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The last record of each key, among {@link EntryArena}: a hash table of their places, with linear
- * probing (Knuth, The Art of Computer Programming 3, 6.4, algorithm L).
+ * A hash table that maps each key to its latest entry in an {@link EntryArena}. It uses linear
+ * probing (Knuth, The Art of Computer Programming, volume 3, section 6.4, algorithm L).
  *
- * <p>All of a batch is seen at once: a record counts from when its batch is complete, until then
- * the one before it does. Of a batch that an error has cut short nothing ever counts, and so no
- * other may follow it.
+ * <p>A batch becomes visible atomically: readers see the previous entry of each key until the batch
+ * is complete. A batch that an error interrupts never becomes visible, and no batch may be added
+ * after it.
  *
- * <p>One thread at a time adds; any thread reads, and waits for nobody.
+ * <p>One thread at a time writes. Any thread may read, and readers never block.
  */
 final class WriteBufferIndex {
-    private static final int LEAST_SLOTS = 16;
+    private static final int MIN_SLOTS = 16;
 
-    /** What a key takes of the slots, of which a quarter to a half are in use. */
+    /** The average slot memory per key, at a load factor between 0.25 and 0.5. */
     private static final int KEY_BYTES = 3 * Long.BYTES;
 
-    /** Each of many keys with one hash would be compared with all others. */
+    /** A random seed prevents hash flooding. */
     private static final long SEED = ThreadLocalRandom.current().nextLong();
 
     private static final long EMPTY = 0;
     private static final VarHandle SLOT = MethodHandles.arrayElementVarHandle(long[].class);
 
-    private final EntryArena records = new EntryArena();
-
-    /** Each is empty, or has a key's hash in its upper half and its place plus 1 in the lower. */
-    private volatile long[] slots;
-
-    private volatile int complete; // records at lesser places are of complete batches
-
-    private int keys; // of who adds
-
-    @SuppressWarnings("UnusedVariable") // or the compiler would leave out what fetches
-    private int fetched;
+    private final EntryArena arena = new EntryArena();
 
     /**
-     * @param expectedKeys for so many there is room from the start
+     * A slot is empty, or holds a key's hash in its upper half and the entry's address plus 1 in
+     * its lower half.
      */
+    private volatile long[] slots;
+
+    private volatile int visibleEnd; // entries below this address are visible
+
+    private int keys; // writer only
+
+    @SuppressWarnings("UnusedVariable") // keeps the JIT compiler from removing the prefetch reads
+    private int fetched;
+
+    /** Creates a table that holds {@code expectedKeys} keys without resizing. */
     WriteBufferIndex(int expectedKeys) {
         slots = new long[slotsFor(expectedKeys)];
     }
 
     private static int slotsFor(int keys) {
-        return Math.max(LEAST_SLOTS, 4 * Integer.highestOneBit(keys));
+        return Math.max(MIN_SLOTS, 4 * Integer.highestOneBit(keys));
     }
 
-    /** What became of a record here; null: nothing. */
+    /** Returns the key's latest visible mutation, or null if there is none. */
     @Nullable Mutation find(ColumnFamily family, Bytes key) {
-        int counting = complete; // first: the slots that are read then have all below it
-        if (counting == 0) {
+        int limit = visibleEnd; // read first, so that the slots include every entry below it
+        if (limit == 0) {
             return null;
         }
-        long[] all = slots;
+        long[] table = slots;
         byte[] array = key.unsafeArray();
         int hash = hash(family, array);
         for (int i = hash; ; i++) {
-            long slot = (long) SLOT.getAcquire(all, i & all.length - 1);
+            long slot = (long) SLOT.getAcquire(table, i & table.length - 1);
             if (slot == EMPTY) {
                 return null;
             }
-            if (isOf(slot, hash, family, array)) {
-                int place = lastBelow(counting, place(slot));
-                return place == EntryArena.NONE ? null : records.change(place, key);
+            if (matches(slot, hash, family, array)) {
+                int address = lastBelow(limit, address(slot));
+                return address == EntryArena.NONE ? null : arena.mutation(address, key);
             }
         }
     }
 
-    private int lastBelow(int counting, int last) {
-        int place = last;
-        while (place >= counting) {
-            place = records.before(place);
+    private int lastBelow(int limit, int last) {
+        int address = last;
+        while (address >= limit) {
+            address = arena.previous(address);
         }
-        return place;
+        return address;
     }
 
-    /** Adds a batch; of a key that it has twice the last counts. Not if {@link #isCutShort}. */
+    /**
+     * Adds a batch. If a key occurs twice, its last mutation wins. Must not be called if {@link
+     * #hasIncompleteBatch} is true.
+     */
     void add(List<Mutation> changes) {
         int[] hashes = new int[changes.size()];
         for (int i = 0; i < hashes.length; i++) {
             Mutation change = changes.get(i);
             hashes[i] = hash(change.family(), change.key().unsafeArray());
         }
-        long[] all = slotsWithRoomFor(keys + hashes.length);
-        fetch(all, hashes);
+        long[] table = ensureCapacity(keys + hashes.length);
+        fetch(table, hashes);
         for (int i = 0; i < hashes.length; i++) {
-            put(all, hashes[i], changes.get(i));
+            put(table, hashes[i], changes.get(i));
         }
-        complete = records.end();
+        visibleEnd = arena.end();
     }
 
-    /** Changes nothing, but these records are quicker to {@link #find} just afterwards. */
+    /** Loads these keys into the CPU cache, to speed up the {@link #find} calls that follow. */
     void prefetch(ColumnFamily family, List<Bytes> keys) {
         int[] hashes = new int[keys.size()];
         for (int i = 0; i < hashes.length; i++) {
@@ -110,55 +114,58 @@ final class WriteBufferIndex {
         fetch(slots, hashes);
     }
 
-    /** Lets the processor wait for the memory of many records at once, as in {@link RowCache}. */
-    private void fetch(long[] all, int[] hashes) {
+    /**
+     * Touches the memory of many entries so that their cache misses overlap, as in {@link
+     * RowCache}.
+     */
+    private void fetch(long[] table, int[] hashes) {
         int touched = 0;
         for (int hash : hashes) {
-            touched += (int) all[hash & all.length - 1];
+            touched += (int) table[hash & table.length - 1];
         }
         for (int hash : hashes) {
-            long slot = (long) SLOT.getAcquire(all, hash & all.length - 1);
+            long slot = (long) SLOT.getAcquire(table, hash & table.length - 1);
             if (slot != EMPTY && hash(slot) == hash) {
-                touched += records.keySize(place(slot));
+                touched += arena.keySize(address(slot));
             }
         }
         fetched = touched;
     }
 
-    private void put(long[] all, int hash, Mutation change) {
-        int i = hash & all.length - 1;
-        while (all[i] != EMPTY
-                && !isOf(all[i], hash, change.family(), change.key().unsafeArray())) {
-            i = i + 1 & all.length - 1;
+    private void put(long[] table, int hash, Mutation change) {
+        int i = hash & table.length - 1;
+        while (table[i] != EMPTY
+                && !matches(table[i], hash, change.family(), change.key().unsafeArray())) {
+            i = i + 1 & table.length - 1;
         }
-        if (all[i] == EMPTY) {
+        if (table[i] == EMPTY) {
             keys++;
         }
-        int place = records.append(change, place(all[i]));
-        SLOT.setRelease(all, i, (long) hash << Integer.SIZE | place + 1);
+        int address = arena.append(change, address(table[i]));
+        SLOT.setRelease(table, i, (long) hash << Integer.SIZE | address + 1);
     }
 
-    private long[] slotsWithRoomFor(int wantedKeys) {
-        long[] all = slots;
-        if (wantedKeys <= all.length / 2) {
-            return all;
+    private long[] ensureCapacity(int requiredKeys) {
+        long[] table = slots;
+        if (requiredKeys <= table.length / 2) {
+            return table;
         }
-        long[] more = new long[slotsFor(wantedKeys)];
-        for (long slot : all) {
+        long[] resized = new long[slotsFor(requiredKeys)];
+        for (long slot : table) {
             if (slot != EMPTY) {
                 int i = hash(slot);
-                while (more[i & more.length - 1] != EMPTY) {
+                while (resized[i & resized.length - 1] != EMPTY) {
                     i++;
                 }
-                more[i & more.length - 1] = slot;
+                resized[i & resized.length - 1] = slot;
             }
         }
-        slots = more;
-        return more;
+        slots = resized;
+        return resized;
     }
 
-    private boolean isOf(long slot, int hash, ColumnFamily family, byte[] key) {
-        return hash(slot) == hash && records.isOf(place(slot), family, key);
+    private boolean matches(long slot, int hash, ColumnFamily family, byte[] key) {
+        return hash(slot) == hash && arena.hasKey(address(slot), family, key);
     }
 
     static int hash(ColumnFamily family, byte[] key) {
@@ -169,42 +176,42 @@ final class WriteBufferIndex {
         return (int) (slot >>> Integer.SIZE);
     }
 
-    /** Of an empty slot: {@link EntryArena#NONE}. */
-    private static int place(long slot) {
+    /** Returns the address in a slot, or {@link EntryArena#NONE} if the slot is empty. */
+    private static int address(long slot) {
         return (int) slot - 1;
     }
 
-    /** Whether no record counts. */
+    /** Returns whether the table has no visible entries. */
     boolean isEmpty() {
-        return complete == 0;
+        return visibleEnd == 0;
     }
 
-    /** Whether the last batch was begun and is not complete. For who adds. */
-    boolean isCutShort() {
-        return complete != records.end();
+    /** Returns whether an error interrupted the last batch. Writer only. */
+    boolean hasIncompleteBatch() {
+        return visibleEnd != arena.end();
     }
 
-    /** For who adds. */
+    /** Returns the number of distinct keys. Writer only. */
     int keys() {
         return keys;
     }
 
-    /** About the memory that it takes, records that were written over included. For who adds. */
+    /** Returns the approximate memory used, including overwritten entries. Writer only. */
     long bytes() {
-        return records.bytes() + (long) keys * KEY_BYTES;
+        return arena.bytes() + (long) keys * KEY_BYTES;
     }
 
-    /** The records that count. To be called when no more are added. */
+    /** Returns the latest visible entry of each key, sorted. No writes may follow. */
     SortedRun inOrder() {
-        int counting = complete;
-        int[] places = new int[keys];
+        int limit = visibleEnd;
+        int[] addresses = new int[keys];
         int count = 0;
         for (long slot : slots) {
-            int place = lastBelow(counting, place(slot));
-            if (place != EntryArena.NONE) {
-                places[count++] = place;
+            int address = lastBelow(limit, address(slot));
+            if (address != EntryArena.NONE) {
+                addresses[count++] = address;
             }
         }
-        return new SortedRun(records, Arrays.copyOf(places, count));
+        return new SortedRun(arena, Arrays.copyOf(addresses, count));
     }
 }

@@ -6,14 +6,14 @@ import java.lang.foreign.ValueLayout;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How records lie in the memory of a {@link RowCache}. A record may be in one set only, which its
- * hash gives; there it is in any of the slots.
+ * The set-associative memory layout of a {@link RowCache}. A key's hash selects one set, and the
+ * entry can occupy any slot of that set.
  *
  * <pre>
  *  set    0       8        12       16       48       64       312       2048
  *        +-------+--------+--------+--------+--------+--------+-- ... --+
  *        | state | next   | unused | 8 tags | unused | slot 0 | slots   |
- *        | i64   | to go, |        | i32, 0:|        |        | 1 to 7  |
+ *        | i64   | victim |        | i32, 0:|        |        | 1 to 7  |
  *        |       | i32    |        | empty  |        |        |         |
  *        +-------+--------+--------+--------+--------+--------+-- ... --+
  *  slot   0                                           8             248
@@ -23,8 +23,8 @@ import org.jspecify.annotations.Nullable;
  *        +-------------------------------------------+-----+-------+
  * </pre>
  *
- * <p>The state is the cache's business, and so is that no two threads change a set at once. Who
- * reads while another one changes it gets anything, but never fails.
+ * <p>The row cache manages the state word and ensures that only one thread modifies a set at a
+ * time. A read that races with a write may return arbitrary data, but never throws.
  */
 final class CacheLayout {
     private static final int SLOTS = 8;
@@ -35,20 +35,18 @@ final class CacheLayout {
 
     static final int SLOT_BYTES = 248;
     static final int SET_BYTES = 1 << SET_SHIFT; // SLOTS_AT + SLOTS * SLOT_BYTES
-    static final int LARGEST_BYTES = SLOT_BYTES - Long.BYTES; // of key and value together
+    static final int MAX_ENTRY_BYTES = SLOT_BYTES - Long.BYTES; // key plus value
 
-    /** What processors fetch from memory at once. */
+    /** The size of a CPU cache line. */
     static final int CACHE_LINE_BYTES = 64;
 
-    /** The index of a slot that is not there. */
+    /** The slot index that means "not found". */
     static final int NONE = -1;
 
     private final MemorySegment memory;
     private final long sets;
 
-    /**
-     * @param memory a number of sets
-     */
+    /** Creates a layout over {@code memory}, whose size must be a multiple of the set size. */
     CacheLayout(MemorySegment memory) {
         this.memory = memory;
         this.sets = memory.byteSize() / SET_BYTES;
@@ -58,7 +56,7 @@ final class CacheLayout {
         return (((hash >>> Integer.SIZE) * sets) >>> Integer.SIZE) << SET_SHIFT;
     }
 
-    /** The index of the key's slot. */
+    /** Returns the index of the key's slot, or {@link #NONE}. */
     int find(long set, long hash, ColumnFamily family, byte[] key) {
         int tag = tag(hash);
         long header = header(family, key.length, 0);
@@ -76,29 +74,27 @@ final class CacheLayout {
     }
 
     /**
-     * The first {@code most} bytes of the value in a slot that was found to be the key's; null: it
-     * is no more.
+     * Returns up to {@code maxBytes} bytes of the value in a slot that {@link #find} returned, or
+     * null if a concurrent write has made the slot's length invalid.
      */
-    byte @Nullable [] value(long set, int index, byte[] key, int most) {
+    byte @Nullable [] value(long set, int index, byte[] key, int maxBytes) {
         long slot = slotAt(set, index);
         int length = valueLength(memory.get(ValueLayout.JAVA_LONG, slot));
-        if (key.length + length > LARGEST_BYTES) {
+        if (key.length + length > MAX_ENTRY_BYTES) {
             return null;
         }
-        byte[] value = new byte[Math.min(length, most)];
+        byte[] value = new byte[Math.min(length, maxBytes)];
         long at = slot + Long.BYTES + key.length;
         MemorySegment.copy(memory, ValueLayout.JAVA_BYTE, at, value, 0, value.length);
         return value;
     }
 
-    /**
-     * Reads what {@link #find} looks at first, in one piece of memory; the result means nothing.
-     */
+    /** Loads the set's tags into the CPU cache. The result is meaningless. */
     int touchTags(long set) {
         return memory.get(ValueLayout.JAVA_INT, tagAt(set, 0));
     }
 
-    /** Reads the first bytes of a slot that may be the key's, as {@link #touchTags}. */
+    /** Loads the first bytes of the slot that may hold the key, like {@link #touchTags}. */
     long touchSlot(long set, long hash, int bytes) {
         int tag = tag(hash);
         int index = 0;
@@ -112,7 +108,7 @@ final class CacheLayout {
         return touched;
     }
 
-    /** The index of an empty slot. */
+    /** Returns the index of an empty slot, or {@link #NONE}. */
     int free(long set) {
         for (int i = 0; i < SLOTS; i++) {
             if (memory.get(ValueLayout.JAVA_INT, tagAt(set, i)) == 0) {
@@ -122,14 +118,14 @@ final class CacheLayout {
         return NONE;
     }
 
-    /** The index of the slot that is to make room, each in turn. */
-    int nextToGo(long set) {
+    /** Returns the index of the slot to evict, chosen round-robin. */
+    int nextVictim(long set) {
         int next = memory.get(ValueLayout.JAVA_INT, set + NEXT_AT);
         memory.set(ValueLayout.JAVA_INT, set + NEXT_AT, (next + 1) % SLOTS);
         return next;
     }
 
-    /** Nobody finds what is written in part, should that fail. */
+    /** Writes an entry. The tag is set last, so a partially written entry is never found. */
     void write(long set, int index, long hash, ColumnFamily family, byte[] key, byte[] value) {
         empty(set, index);
         long slot = slotAt(set, index);

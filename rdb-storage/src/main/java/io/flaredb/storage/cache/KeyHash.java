@@ -11,20 +11,23 @@ import java.nio.ByteOrder;
 public final class KeyHash {
     private static final VarHandle WORD =
             MethodHandles.byteArrayViewVarHandle(long[].class, ByteOrder.nativeOrder());
-    private static final long ODD = 0x9e3779b97f4a7c15L; // 2^64 over the golden ratio
+    private static final long GOLDEN_RATIO =
+            0x9e3779b97f4a7c15L; // 2^64 divided by the golden ratio
 
     private KeyHash() {}
 
-    /** Keys that differ in a digit, as those of most programs do, differ in all its bits. */
+    /** Hashes a key. Keys that differ in a single byte get unrelated hashes. */
     static long of(ColumnFamily family, byte[] key) {
         return of(0, family, key);
     }
 
     /**
-     * @param seed whoever does not know it cannot make up keys that have the same hash
+     * Hashes a key with a seed.
+     *
+     * @param seed if it is secret, an attacker cannot construct colliding keys
      */
     public static long of(long seed, ColumnFamily family, byte[] key) {
-        long hash = seed + (family.ordinal() + 1) * ODD + key.length;
+        long hash = seed + (family.ordinal() + 1) * GOLDEN_RATIO + key.length;
         int at = 0;
         for (; at + Long.BYTES <= key.length; at += Long.BYTES) {
             hash = mix(hash ^ (long) WORD.get(key, at));
@@ -36,12 +39,14 @@ public final class KeyHash {
         return finish(mix(hash ^ rest));
     }
 
-    /** Both halves of the product: of the lower alone it is known what the top bit does to it. */
+    /**
+     * Uses both halves of the product, because the top bit's effect on the low half is predictable.
+     */
     private static long mix(long bits) {
-        return bits * ODD ^ Math.unsignedMultiplyHigh(bits, ODD);
+        return bits * GOLDEN_RATIO ^ Math.unsignedMultiplyHigh(bits, GOLDEN_RATIO);
     }
 
-    /** The last step of MurmurHash3: each bit depends on all. */
+    /** The MurmurHash3 finalizer: every output bit depends on every input bit. */
     private static long finish(long bits) {
         long hash = (bits ^ bits >>> 33) * 0xff51afd7ed558ccdL;
         hash = (hash ^ hash >>> 33) * 0xc4ceb9fe1a85ec53L;
@@ -49,7 +54,7 @@ public final class KeyHash {
     }
 
     /**
-     * Whether {@code key} stands in {@code memory}.
+     * Returns whether {@code memory} contains {@code key} at offset {@code at}.
      *
      * @param at a multiple of eight
      */

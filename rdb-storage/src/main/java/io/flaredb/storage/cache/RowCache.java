@@ -12,53 +12,62 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Small records that were read, so that the next read of each is spared RocksDB: its search through
- * a memtable misses the processor's caches at every step. Outside the heap, where the collector
- * would copy each record that has been written; {@link CacheLayout} draws how they lie there.
+ * Caches small, recently read entries in front of RocksDB, whose memtable lookup misses the CPU
+ * cache at every step. The cache is off-heap, so that the garbage collector does not copy its
+ * entries. {@link CacheLayout} describes the memory layout.
  *
- * <p>What is read here is what RocksDB would answer, at every moment. Whoever changes records shuts
- * their sets before RocksDB has the change ({@link #shut}) and opens them with the new contents
- * afterwards ({@link #open}); meanwhile reads pass the cache by. Records that were in the write
- * buffer are only {@link #replace replaced}, since they were read there until now. Whoever brings a
- * record from RocksDB must have asked for a stamp before ({@link #stamp}): if its set was shut or
- * changed since then, or any records were replaced, it may be old and is dropped. A read holds only
- * if the set's state was the same before and after (a seqlock).
+ * <p>The cache is always coherent with RocksDB:
  *
- * <p>Any thread.
+ * <ul>
+ *   <li>A writer calls {@link #block} before it writes to RocksDB and {@link #unblock} afterwards.
+ *       Reads bypass the affected sets in between.
+ *   <li>A write buffer drain only calls {@link #replace}, because reads of its keys are served by
+ *       the write buffer until the drain ends.
+ *   <li>A reader takes a {@link #stamp} before it reads from RocksDB. Its fill is dropped as
+ *       possibly stale if the set was blocked or modified, or any entries were replaced, since
+ *       then.
+ *   <li>A lookup is valid only if the set's state is the same before and after it (a seqlock).
+ * </ul>
+ *
+ * <p>Thread-safe.
  */
 public final class RowCache implements AutoCloseable {
-    /** The stamp of a set that is shut. */
+    /** The stamp that never permits a fill, for example of a blocked set. */
     static final long NO_STAMP = -1;
 
-    // A state, from its lowest bit: one who changes slots; 24 bits of how many have the set shut;
-    // whether some had it shut at the same time; how many changes there were.
+    // A set's state, from the lowest bit: a lock for modifying slots; a 24-bit count of the writers
+    // that block the set; a flag that such writers overlapped; a modification counter.
     private static final long LOCKED = 1;
-    private static final long SHUT = 1 << 1;
-    private static final long SHUT_MASK = (1 << 25) - SHUT;
+    private static final long BLOCKER = 1 << 1;
+    private static final long BLOCKER_MASK = (1 << 25) - BLOCKER;
     private static final long CONTENDED = 1 << 25;
     private static final long CHANGE = 1 << 26;
-    private static final long NOT_OPEN_MASK = CHANGE - 1;
+    private static final long BUSY_MASK = CHANGE - 1;
 
     private static final int SPINS = 100;
 
-    /** More than a processor waits for at the same time; together they fit its nearest cache. */
-    private static final int FETCHED_AT_ONCE = 32;
+    /**
+     * Exceeds the number of cache misses that a CPU can overlap, but still fits in the L1 cache.
+     */
+    private static final int PREFETCH_BATCH_SIZE = 32;
 
     private static final VarHandle STATE = ValueLayout.JAVA_LONG.varHandle();
 
     private final Arena arena = Arena.ofShared();
     private final MemorySegment memory;
     private final CacheLayout slots;
-    private final AtomicLong replacements = new AtomicLong(); // how often records were replaced
+    private final AtomicLong replacements = new AtomicLong(); // counts calls of replace
 
-    @SuppressWarnings("UnusedVariable") // or the compiler would leave out what fetches
+    @SuppressWarnings("UnusedVariable") // keeps the JIT compiler from removing the prefetch reads
     private long fetched;
 
-    private volatile boolean used; // whether anything was ever kept
+    private volatile boolean used; // whether the cache was ever filled
     private volatile boolean closed;
 
     /**
-     * @param bytes of memory, taken at once, at most 1 TiB; 0: nothing is ever kept
+     * Allocates the cache's memory.
+     *
+     * @param bytes at most 1 TiB; 0 disables the cache
      */
     public RowCache(long bytes) {
         memory =
@@ -68,48 +77,50 @@ public final class RowCache implements AutoCloseable {
         slots = new CacheLayout(memory);
     }
 
-    /** The stored record's first bytes; null: it is not here, or the cache is closed. */
-    public byte @Nullable [] get(ColumnFamily family, byte[] key, int mostBytes) {
-        if (isOutside(key)) {
+    /**
+     * Returns up to {@code maxBytes} bytes of the stored value, or null on a miss or after close.
+     */
+    public byte @Nullable [] get(ColumnFamily family, byte[] key, int maxBytes) {
+        if (isUncacheable(key)) {
             return null;
         }
         long hash = KeyHash.of(family, key);
         long set = slots.setOf(hash);
         long state = state(set);
-        if ((state & NOT_OPEN_MASK) != 0) {
+        if ((state & BUSY_MASK) != 0) {
             return null;
         }
         int slot = slots.find(set, hash, family, key);
         if (slot == CacheLayout.NONE) {
             return null;
         }
-        byte[] stored = slots.value(set, slot, key, mostBytes);
+        byte[] stored = slots.value(set, slot, key, maxBytes);
         VarHandle.loadLoadFence();
         return state(set) == state ? stored : null;
     }
 
-    /** To be asked for before a record is read from RocksDB, for {@link #keep}. */
+    /** Returns the stamp for {@link #fill}. Call it before reading the entry from RocksDB. */
     public long stamp(ColumnFamily family, byte[] key) {
-        if (isOutside(key)) {
+        if (isUncacheable(key)) {
             return NO_STAMP;
         }
         long state = state(slots.setOf(KeyHash.of(family, key)));
-        return (state & NOT_OPEN_MASK) == 0 ? state | lastReplacement() : NO_STAMP;
+        return (state & BUSY_MASK) == 0 ? state | lastReplacement() : NO_STAMP;
     }
 
-    /** In the bits of a state that are zero while a set is open. */
+    /** Returns the replacement count, truncated to the state bits that are zero in an idle set. */
     private long lastReplacement() {
-        return replacements.get() & NOT_OPEN_MASK;
+        return replacements.get() & BUSY_MASK;
     }
 
-    /** Keeps what was read from RocksDB, in another record's place if need be. */
-    public void keep(ColumnFamily family, byte[] key, byte[] stored, long stamp) {
-        if (stamp == NO_STAMP || isOutside(key) || !fits(key, stored)) {
+    /** Caches an entry that was read from RocksDB, evicting another entry if necessary. */
+    public void fill(ColumnFamily family, byte[] key, byte[] stored, long stamp) {
+        if (stamp == NO_STAMP || isUncacheable(key) || !fits(key, stored)) {
             return;
         }
         long hash = KeyHash.of(family, key);
         long set = slots.setOf(hash);
-        long state = stamp & ~NOT_OPEN_MASK;
+        long state = stamp & ~BUSY_MASK;
         if (!used) {
             used = true;
         }
@@ -120,63 +131,68 @@ public final class RowCache implements AutoCloseable {
         try {
             if (slots.find(set, hash, family, key) == CacheLayout.NONE) {
                 int free = slots.free(set);
-                int slot = free == CacheLayout.NONE ? slots.nextToGo(set) : free;
+                int slot = free == CacheLayout.NONE ? slots.nextVictim(set) : free;
                 slots.write(set, slot, hash, family, key, stored);
-                VarHandle.fullFence(); // who replaces records counts first, then looks for this one
-                if ((stamp & NOT_OPEN_MASK) != lastReplacement()) {
+                // pairs with replace, which increments the count before its lookup
+                VarHandle.fullFence();
+                if ((stamp & BUSY_MASK) != lastReplacement()) {
                     slots.empty(set, slot);
                 }
             }
-        } finally { // also if the caller's stack is full
+        } finally { // unlock even after a StackOverflowError
             STATE.getAndAdd(memory, set, CHANGE - LOCKED);
         }
     }
 
-    /** Before RocksDB has the changes. To be followed by {@link #open}, whatever happens. */
-    public void shut(List<Mutation> changes) {
+    /**
+     * Blocks reads and fills of the affected sets. Call it before writing the changes to RocksDB,
+     * and always call {@link #unblock} afterwards.
+     */
+    public void block(List<Mutation> changes) {
         for (Mutation change : changes) {
-            if (!isOutside(change)) {
-                shut(slots.setOf(hash(change)));
+            if (!isUncacheable(change)) {
+                block(slots.setOf(hash(change)));
             }
         }
     }
 
     /**
-     * After RocksDB has the changes.
+     * Updates and re-enables the sets after the RocksDB write.
      *
-     * @param done false: it does not have them, or nobody knows
+     * @param succeeded false if the write failed or its outcome is unknown
      */
-    public void open(List<Mutation> changes, boolean done) {
+    public void unblock(List<Mutation> changes, boolean succeeded) {
         for (Mutation change : changes) {
-            if (!isOutside(change)) {
+            if (!isUncacheable(change)) {
                 long hash = hash(change);
                 long set = slots.setOf(hash);
                 long state = lock(set);
-                // Of two batches that may have had the same key nobody knows here which was first.
-                put(set, hash, change, done && (state & CONTENDED) == 0);
-                reopen(set);
+                // The order of overlapping batches is unknown here, so invalidate the entry.
+                put(set, hash, change, succeeded && (state & CONTENDED) == 0);
+                unlockAndUnblock(set);
             }
         }
     }
 
     /**
-     * After RocksDB has the changes, instead of {@link #shut} and {@link #open}: where nobody has
-     * asked for these records here since they were changed, nor does before this returns.
+     * Updates cached entries after the RocksDB write, without {@link #block} and {@link #unblock}.
+     * The caller must ensure that these keys are not looked up in the cache from the time they
+     * change until this method returns.
      */
     public void replace(Iterable<Mutation> changes) {
         replacements.incrementAndGet();
         if (!used) {
-            return; // nobody reads from a replica that only follows
+            return; // the usual case on a follower
         }
-        Mutation[] next = new Mutation[FETCHED_AT_ONCE];
-        long[] hashes = new long[FETCHED_AT_ONCE];
+        Mutation[] next = new Mutation[PREFETCH_BATCH_SIZE];
+        long[] hashes = new long[PREFETCH_BATCH_SIZE];
         int count = 0;
-        for (Mutation change : changes) { // each is made when it is asked for: only once
-            if (!isOutside(change)) {
+        for (Mutation change : changes) { // iterate only once: each element is allocated on access
+            if (!isUncacheable(change)) {
                 next[count] = change;
                 hashes[count++] = hash(change);
             }
-            if (count == FETCHED_AT_ONCE) {
+            if (count == PREFETCH_BATCH_SIZE) {
                 replace(next, hashes, count);
                 count = 0;
             }
@@ -184,7 +200,9 @@ public final class RowCache implements AutoCloseable {
         replace(next, hashes, count);
     }
 
-    /** Changes nothing, but how these records begin is quicker to {@link #get} just afterwards. */
+    /**
+     * Loads the start of these entries into the CPU cache, to speed up a following {@link #get}.
+     */
     public void prefetch(ColumnFamily family, List<Bytes> keys) {
         if (used && !closed) {
             long[] hashes = new long[keys.size()];
@@ -196,10 +214,9 @@ public final class RowCache implements AutoCloseable {
     }
 
     /**
-     * Makes the processor fetch what is needed: it waits for the memory of many records at the same
-     * time, as long as what it does next does not depend on any.
+     * Touches the memory of many entries. The reads are independent, so their cache misses overlap.
      *
-     * @param bytes of each slot, from its beginning
+     * @param bytes how much of each slot to load
      */
     private void fetch(long[] hashes, int count, int bytes) {
         long touched = 0;
@@ -221,23 +238,25 @@ public final class RowCache implements AutoCloseable {
 
     private void replace(Mutation change, long hash) {
         long set = slots.setOf(hash);
-        // Most are not here, and to lock a set takes longer than to look.
+        // Most keys are not cached, and a lookup is cheaper than locking the set.
         if (find(set, hash, change) != CacheLayout.NONE) {
             long state = lock(set);
-            put(set, hash, change, (state & NOT_OPEN_MASK) == 0);
+            put(set, hash, change, (state & BUSY_MASK) == 0);
             STATE.getAndAdd(memory, set, CHANGE - LOCKED);
         }
     }
 
-    /** Only in the place of what was read: many records are written and never read. */
-    private void put(long set, long hash, Mutation change, boolean known) {
+    /**
+     * Updates an entry only if it is already cached, because many keys are written and never read.
+     */
+    private void put(long set, long hash, Mutation change, boolean isCurrent) {
         byte[] key = change.key().unsafeArray();
         byte[] stored = change.stored();
         int slot = find(set, hash, change);
         if (slot == CacheLayout.NONE) {
             return;
         }
-        if (known && stored != null && fits(key, stored)) {
+        if (isCurrent && stored != null && fits(key, stored)) {
             slots.write(set, slot, hash, change.family(), key, stored);
         } else {
             slots.empty(set, slot);
@@ -254,9 +273,9 @@ public final class RowCache implements AutoCloseable {
     }
 
     /** Runs a bulk change. Reads bypass the cache meanwhile, and the cache is empty afterwards. */
-    public <X extends Exception> void emptyAround(BulkChange<X> change) throws X {
+    public <X extends Exception> void clearAround(BulkChange<X> change) throws X {
         for (long set = 0; set < memory.byteSize() && !closed; set += CacheLayout.SET_BYTES) {
-            shut(set);
+            block(set);
         }
         try {
             change.run();
@@ -264,22 +283,24 @@ public final class RowCache implements AutoCloseable {
             for (long set = 0; set < memory.byteSize() && !closed; set += CacheLayout.SET_BYTES) {
                 lock(set);
                 slots.empty(set);
-                reopen(set);
+                unlockAndUnblock(set);
             }
         }
     }
 
-    private void shut(long set) {
+    private void block(long set) {
         long state;
-        long shut;
+        long blocked;
         do {
             state = state(set);
-            shut = (state + SHUT) | ((state & SHUT_MASK) == 0 ? 0 : CONTENDED);
-        } while (!STATE.compareAndSet(memory, set, state, shut));
+            blocked = (state + BLOCKER) | ((state & BLOCKER_MASK) == 0 ? 0 : CONTENDED);
+        } while (!STATE.compareAndSet(memory, set, state, blocked));
     }
 
-    /** Never waits for long: between this and the unlocking there is nothing but a copy. */
-    @SuppressWarnings("ThreadPriorityCheck") // it yields only after it has spun in vain
+    /**
+     * Spins until the set is locked. The wait is short, because the holder only copies an entry.
+     */
+    @SuppressWarnings("ThreadPriorityCheck") // yields only after spinning has failed
     private long lock(long set) {
         for (int spins = 0; ; spins++) {
             long state = state(set);
@@ -290,45 +311,45 @@ public final class RowCache implements AutoCloseable {
             if (spins < SPINS) {
                 Thread.onSpinWait();
             } else {
-                Thread.yield(); // the thread that has it may not be running
+                Thread.yield(); // the lock holder may be descheduled
             }
         }
     }
 
-    /** Undoes {@link #lock} and one {@link #shut(long)}. */
-    private void reopen(long set) {
+    /** Undoes {@link #lock} and one {@link #block(long)}. */
+    private void unlockAndUnblock(long set) {
         long state;
-        long opened;
+        long unblocked;
         do {
             state = state(set);
-            opened = state - LOCKED - SHUT + CHANGE;
-            if ((opened & SHUT_MASK) == 0) {
-                opened &= ~CONTENDED;
+            unblocked = state - LOCKED - BLOCKER + CHANGE;
+            if ((unblocked & BLOCKER_MASK) == 0) {
+                unblocked &= ~CONTENDED;
             }
-        } while (!STATE.compareAndSet(memory, set, state, opened));
+        } while (!STATE.compareAndSet(memory, set, state, unblocked));
     }
 
     private static long hash(Mutation change) {
         return KeyHash.of(change.family(), change.key().unsafeArray());
     }
 
-    private boolean isOutside(Mutation change) {
-        return !change.family().isKeyedByUserKey() || isOutside(change.key().unsafeArray());
+    private boolean isUncacheable(Mutation change) {
+        return !change.family().isKeyedByUserKey() || isUncacheable(change.key().unsafeArray());
     }
 
-    private boolean isOutside(byte[] key) {
-        return closed || key.length > CacheLayout.LARGEST_BYTES || memory.byteSize() == 0;
+    private boolean isUncacheable(byte[] key) {
+        return closed || key.length > CacheLayout.MAX_ENTRY_BYTES || memory.byteSize() == 0;
     }
 
     private static boolean fits(byte[] key, byte[] stored) {
-        return key.length + stored.length <= CacheLayout.LARGEST_BYTES;
+        return key.length + stored.length <= CacheLayout.MAX_ENTRY_BYTES;
     }
 
     private long state(long set) {
         return (long) STATE.getVolatile(memory, set);
     }
 
-    /** Gives the memory back. What is read or changed at the same time may fail. */
+    /** Frees the memory. Concurrent reads and writes may fail. */
     @Override
     public void close() {
         if (!closed) {

@@ -3,7 +3,7 @@ package io.flaredb.storage.cas;
 import io.flaredb.bytes.Bytes;
 
 /**
- * A compare-and-swap record.
+ * A key with its version and value in the CAS key space.
  *
  * @param version unsigned, never 0
  */

@@ -6,7 +6,7 @@ import java.nio.ByteBuffer;
 import java.util.Arrays;
 
 /**
- * The stored form of a compare-and-swap record.
+ * Encodes and decodes the stored value of a CAS key.
  *
  * <pre>
  *  0               8
@@ -28,8 +28,9 @@ public final class CasRecord {
     }
 
     /**
-     * @throws DataCorruptionException if {@code stored} is too short or has version 0, neither of
-     *     which is ever written
+     * Decodes a stored value.
+     *
+     * @throws DataCorruptionException if {@code stored} is too short or has version 0
      */
     public static CasValue decode(Bytes key, byte[] stored) {
         return new CasValue(
@@ -38,14 +39,16 @@ public final class CasRecord {
     }
 
     /**
-     * @param stored the record's first eight bytes are enough
-     * @throws DataCorruptionException as {@link #decode}
+     * Decodes only the version.
+     *
+     * @param stored at least the first eight bytes of the stored value
+     * @throws DataCorruptionException if {@code stored} is too short or has version 0
      */
     public static long version(Bytes key, byte[] stored) {
         long version = stored.length < Long.BYTES ? 0 : ByteBuffer.wrap(stored).getLong();
         if (version == 0) {
             throw new DataCorruptionException(
-                    "the record of key " + key + " in column family cas has no version", null);
+                    "the entry of key " + key + " in column family cas has no version", null);
         }
         return version;
     }

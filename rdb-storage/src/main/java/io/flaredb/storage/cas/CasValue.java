@@ -3,7 +3,7 @@ package io.flaredb.storage.cas;
 import io.flaredb.bytes.Bytes;
 
 /**
- * What a compare-and-swap key holds.
+ * The version and value of a CAS key.
  *
  * @param version unsigned, never 0
  */

@@ -217,7 +217,7 @@ final class KvReader implements CasEvaluator.CommittedState {
      */
     private byte @Nullable [] read(
             ColumnFamily family, Bytes key, int neededBytes, PointRead onCacheMiss) {
-        Mutation buffered = handle.pending(family, key);
+        Mutation buffered = handle.buffered(family, key);
         if (buffered != null) {
             return buffered.stored();
         }
@@ -231,7 +231,7 @@ final class KvReader implements CasEvaluator.CommittedState {
         byte[] stored =
                 handle.<byte @Nullable []>use(store -> onCacheMiss.read(store, family, array));
         if (stored != null) {
-            cache.keep(family, array, stored, stamp);
+            cache.fill(family, array, stored, stamp);
         }
         return stored;
     }

@@ -12,7 +12,7 @@ import io.flaredb.storage.RocksErrors;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.WriteFailedException;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
-import io.flaredb.storage.engine.StorageEngine.Filling;
+import io.flaredb.storage.engine.StorageEngine.BatchFiller;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.StateKey;
@@ -46,140 +46,142 @@ import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteBatch;
 
 /**
- * The engine as replication uses it: logs that are durable when written, and records that need not
- * be, since the log brings them back.
+ * The storage operations for replicated regions. Raft log writes are durable on return. Data writes
+ * are not, because replaying the Raft log recovers them.
  *
- * <p>Records, version floors and applied indexes go to memory only and reach the disk together, by
- * {@link #flush()} or when memory is full. After a crash a region stands at {@link #flushedIndex}
- * and whoever replicates it applies the log from there; so a log may be cut only below that index.
+ * <p>Data and apply state are written without the WAL. They reach disk atomically, on {@link
+ * #flush()} or when a memtable is full. After a crash a region is at {@link #flushedIndex} and must
+ * replay its log from there, so the log may be compacted only up to that index.
  *
- * <p>Any thread. Batches of different regions may be open at the same time; those of one region
- * belong to one thread. Once anything was written this way a failed write cannot be mended in
- * place, since that would lose what is in memory while its owners count on it: writes are refused
- * until the engine is closed and opened, and the regions replayed.
+ * <p>After the first write without the WAL, the engine cannot recover from a failed write in place,
+ * because reopening RocksDB would lose applied data. It rejects writes until it is closed and
+ * reopened and the regions have replayed their logs.
+ *
+ * <p>Thread-safe. Different regions may have batches open concurrently, but the batches of one
+ * region must be used by one thread at a time.
  */
 public final class ReplicaStorage {
     private static final byte[] INSTALLING = {};
     private static final byte[] DESTROYING = {1};
 
-    /** On level 0 so many tables of each region that comes do not stop writes. */
-    private static final int FEW_TABLES = 4;
+    /** A region can ingest this many SST files into level 0 without causing a write stall. */
+    private static final int MAX_UNCOMPACTED_INGEST_FILES = 4;
 
     private final StorageEngine engine;
-    private final RocksHandle live;
+    private final RocksHandle rocks;
     private final @Nullable RaftLogStore log;
-    private final WriteFailureGuard gate;
+    private final WriteFailureGuard guard;
     private final DiskSpaceMonitor space;
     private final Map<RegionId, RaftLog> logs = new ConcurrentHashMap<>();
     private final Map<RegionId, Long> generations = new ConcurrentHashMap<>();
-    final Object flushing = new Object(); // held while all is flushed
+    final Object flushLock = new Object(); // held during a flush
 
     ReplicaStorage(
             StorageEngine engine,
-            RocksHandle live,
+            RocksHandle rocks,
             @Nullable RaftLogStore log,
-            WriteFailureGuard gate,
+            WriteFailureGuard guard,
             DiskSpaceMonitor space) {
         this.engine = engine;
-        this.live = live;
+        this.rocks = rocks;
         this.log = log;
-        this.gate = gate;
+        this.guard = guard;
         this.space = space;
     }
 
-    /** The log of a region, empty if it never had one. */
+    /** Returns the Raft log of a region. The log of a new region is empty. */
     public RaftLog log(RegionId region) {
         return logs.computeIfAbsent(region, id -> new RaftLog(id, logStore(), new LogHost()));
     }
 
     /**
-     * Starts a batch for one region whose {@link StorageBatch#commit()} writes to memory only. It
-     * waits for no other batch.
+     * Starts a batch for one region. Its {@link StorageBatch#commit()} writes to memory only. It
+     * does not wait for other batches.
      *
      * @throws NotWritableException if an earlier write failed
      */
     public StorageBatch newBatch(RegionId region) {
-        gate.needsReopening();
-        gate.refuseIfShut();
+        guard.disableRecovery();
+        guard.checkNotSuspended();
         return new StorageBatch(engine, region, false);
     }
 
     /**
-     * Refuses writes while the disk has little space left: not because the next one would fail, but
-     * because what fails here ends the replica, and the space that is left must do for votes, for
-     * what other leaders send and for flushing. Cheap enough for each write.
+     * Checks that the store can accept client writes. They are rejected before the disk is full,
+     * because a failed write stops the replica, and because votes, appends from other leaders and
+     * flushes need the remaining space. The check is cheap enough for every write.
      *
-     * @throws NotWritableException if there is too little, or an earlier write failed
+     * @throws NotWritableException if free space is low or an earlier write failed
      */
-    public void refuseIfFull() {
-        gate.refuseIfShut();
+    public void checkWritable() {
+        guard.checkNotSuspended();
         space.check();
     }
 
     /**
-     * Refuses records of another replica if there would be too little space with them.
+     * Checks that the disk has enough space to receive {@code bytes} of snapshot data.
      *
-     * @throws NotWritableException if there would, or an earlier write failed
+     * @throws NotWritableException if too little space would remain or an earlier write failed
      */
-    public void refuseUnlessRoomFor(long bytes) {
-        gate.refuseIfShut();
+    public void checkSpaceFor(long bytes) {
+        guard.checkNotSuspended();
         space.checkRoomFor(bytes);
     }
 
-    /** Whether the disk has room for logs that are longer than usual. */
+    /** Returns whether the disk has enough space to retain longer Raft logs than usual. */
     public boolean hasAmpleSpace() {
-        return gate.reason() == null && space.isAmple();
+        return guard.reason() == null && space.isAmple();
     }
 
     /**
-     * Whether {@link #refuseIfFull} refuses for want of space, and there is enough left for what is
-     * short or may make some: cutting logs, or telling what became of a write.
+     * Returns whether {@link #checkWritable} fails for lack of space, but the reserve still permits
+     * operations that are small or may free space, such as write resolution and log compaction.
      */
-    public boolean isOnReserve() {
-        return gate.reason() == null && space.isOnReserve();
+    public boolean isUsingReservedSpace() {
+        return guard.reason() == null && space.isOnReserve();
     }
 
-    /** Whether the logs fill so many files that cutting them may free some. */
-    public boolean hasLogsToCut() {
+    /** Returns whether compacting the Raft logs may free disk space. */
+    public boolean hasReclaimableLogSpace() {
         return logStore().hasReclaimableSpace();
     }
 
-    /** Why {@link #refuseIfFull} refuses; null: it does not. */
+    /** Returns why {@link #checkWritable} would fail, or null if the store is writable. */
     public @Nullable String notWritableReason() {
-        String reason = gate.reason();
+        String reason = guard.reason();
         return reason != null ? reason : space.problem();
     }
 
     /**
-     * For how long the disk has been busy with one change or one sync of the logs; 0: it is not.
+     * Returns how long the current Raft log write or fsync has been running, or 0 if there is none.
      * Never blocks.
      */
-    public long busyWithLogsNanos() {
+    public long logBusyNanos() {
         return logStore().busyNanos();
     }
 
     /**
-     * Brings everything applied so far to disk, in all regions. Takes as long as the disk needs for
-     * what is in memory, at most a few write buffers.
+     * Flushes the applied data of all regions to disk. Blocks while at most a few memtables are
+     * written.
      *
      * @throws WriteFailedException if the disk failed
      * @throws NotWritableException if an earlier write failed
      */
     public void flush() {
-        synchronized (flushing) { // the second of two that come together finds nothing left to do
+        synchronized (flushLock) { // a concurrent caller waits, then has little left to flush
             FailPoint.FLUSHING.reached();
             engine.change(RocksStore::flush);
             FailPoint.FLUSHED.reached();
         }
     }
 
-    /** Makes sure that a crash does not take the region back below {@code index}, unsigned. */
+    /** Flushes unless the region is already durable up to {@code index}, which is unsigned. */
     public void flush(RegionId region, long index) {
         if (isFlushed(region, index)) {
             return;
         }
-        synchronized (flushing) {
-            if (!isFlushed(region, index)) { // by whoever it has waited for
+        synchronized (flushLock) {
+            if (!isFlushed(region, index)) { // another thread may have flushed meanwhile
                 flush();
             }
         }
@@ -189,47 +191,47 @@ public final class ReplicaStorage {
         return Long.compareUnsigned(flushedIndex(region), index) >= 0;
     }
 
-    /** Where the region would stand after a crash right now, unsigned. */
+    /** Returns the applied index that the region would have after a crash now, unsigned. */
     public long flushedIndex(RegionId region) {
         StateKey key = new StateKey(region, Kind.APPLIED_INDEX);
         byte[] stored =
-                live.<byte @Nullable []>use(
+                rocks.<byte @Nullable []>use(
                         database -> database.getFlushed(ColumnFamily.RAFT_STATE, key.encode()));
         return stored == null ? 0 : StateValue.toU64(key, stored);
     }
 
     /**
-     * Copies the records of a region, as of now, into new table files. Takes as long as reading and
-     * writing them all; other work goes on meanwhile, but the engine cannot be closed.
+     * Exports a point-in-time copy of a region's data to new SST files. Blocks until all data is
+     * written. Reads and writes continue meanwhile, but closing the engine waits.
      *
-     * @param folder an empty folder; what is written there is the caller's to delete
-     * @param cancelled asked now and then
-     * @throws java.util.concurrent.CancellationException if it said yes
-     * @throws IllegalStateException if the region has no records to speak of, see {@link
-     *     #isInstalling}
-     * @throws NotWritableException if the disk has little space left
-     * @throws ReadFailedException if a record could not be read or a file not be written
+     * @param directory an empty directory; the caller must delete the files
+     * @param cancelled polled periodically
+     * @throws java.util.concurrent.CancellationException if {@code cancelled} returned true
+     * @throws IllegalStateException if the region's data is incomplete; see {@link #isInstalling}
+     * @throws NotWritableException if free disk space is low
+     * @throws ReadFailedException if an entry cannot be read or a file cannot be written
      */
     public SnapshotFiles export(
-            RegionId region, KeyRange range, Path folder, BooleanSupplier cancelled) {
-        SstExporter export = new SstExporter(region, range, folder, cancelled, space);
-        return live.use(database -> {
+            RegionId region, KeyRange range, Path directory, BooleanSupplier cancelled) {
+        SstExporter export = new SstExporter(region, range, directory, cancelled, space);
+        return rocks.use(database -> {
             try {
                 return export.from(database);
             } catch (RocksDBException e) {
-                throw RocksErrors.onRead(folder, e);
+                throw RocksErrors.onRead(directory, e);
             }
         });
     }
 
     /**
-     * Computes a checksum of a region's records and version floor as of now. Returns once the
-     * moment is fixed, so what is written afterwards does not count; the rest is done by {@code
-     * executor} and takes as long as reading all records. The engine cannot be closed meanwhile.
+     * Computes a checksum of a region's data and version counters. Returns as soon as a RocksDB
+     * snapshot is taken, so later writes do not affect the result. The data is then read on {@code
+     * executor}, and closing the engine waits for that.
      *
-     * @param cancelled asked now and then
-     * @return fails with a {@link StorageException}, say because a record is damaged, or with a
-     *     {@link java.util.concurrent.CancellationException} if {@code cancelled} said yes
+     * @param cancelled polled periodically
+     * @return a future that fails with a {@link StorageException} if the data is unreadable or
+     *     corrupt, or with a {@link java.util.concurrent.CancellationException} if {@code
+     *     cancelled} returned true
      */
     public CompletableFuture<RegionChecksum> checksum(
             RegionId region,
@@ -237,75 +239,75 @@ public final class ReplicaStorage {
             Canonicalizer canonicalizer,
             BooleanSupplier cancelled,
             Executor executor) {
-        CompletableFuture<RegionChecksum> digest = new CompletableFuture<>();
-        CountDownLatch fixed = new CountDownLatch(1);
+        CompletableFuture<RegionChecksum> result = new CompletableFuture<>();
+        CountDownLatch snapshotTaken = new CountDownLatch(1);
         executor.execute(() -> {
             try {
-                digest.complete(
-                        live.use(database ->
+                result.complete(
+                        rocks.use(database ->
                                 RegionChecksum.of(
                                         database,
                                         region,
                                         range,
                                         canonicalizer,
                                         cancelled,
-                                        fixed::countDown)));
+                                        snapshotTaken::countDown)));
             } catch (RuntimeException | Error e) {
-                digest.completeExceptionally(e);
+                result.completeExceptionally(e);
             } finally {
-                fixed.countDown();
+                snapshotTaken.countDown();
             }
         });
         boolean interrupted = false;
-        while (fixed.getCount() > 0) {
+        while (snapshotTaken.getCount() > 0) {
             try {
-                fixed.await();
+                snapshotTaken.await();
             } catch (InterruptedException e) {
-                interrupted = true; // the caller counts on the moment being fixed
+                interrupted = true; // keep waiting: the caller relies on the snapshot
             }
         }
         if (interrupted) {
             Thread.currentThread().interrupt();
         }
-        return digest;
+        return result;
     }
 
     /**
-     * Replaces the records of a region by those of another store, durably. The files are moved into
-     * the engine. If this is cut short {@link #isInstalling} says so, and the region has no records
-     * to speak of until an installation succeeds.
+     * Durably replaces a region's data with a snapshot. The SST files are moved into RocksDB. If
+     * the install is interrupted, {@link #isInstalling} returns true and the region's data is
+     * invalid until an install succeeds.
      *
-     * @param atLeast the applied index the tables are known to be at, even if the last entries
-     *     before it had no effect that would be recorded in them; unsigned
-     * @param snapshot see {@link RaftLog#saveSnapshot}; saved with the last step
-     * @param noteMore writes down what else there is to know, durably; run before the last step, so
-     *     that it is repeated with the others if it is cut short
+     * @param minAppliedIndex the index that the snapshot is known to cover, unsigned. It can exceed
+     *     the exported applied index, because some entries do not advance that index
+     * @param snapshot the metadata to save in the last step; see {@link RaftLog#saveSnapshot}
+     * @param persistMetadata durably writes the caller's own metadata. It runs before the last
+     *     step, so an interrupted install repeats it
      */
     public void install(
             RegionId region,
             KeyRange range,
-            SnapshotFiles tables,
-            long atLeast,
+            SnapshotFiles files,
+            long minAppliedIndex,
             byte[] snapshot,
-            Runnable noteMore) {
-        ApplyState exported = tables.applyState();
+            Runnable persistMetadata) {
+        ApplyState exported = files.applyState();
         ApplyState installed =
-                Long.compareUnsigned(exported.appliedIndex(), atLeast) > 0
+                Long.compareUnsigned(exported.appliedIndex(), minAppliedIndex) > 0
                         ? exported
-                        : exported.withAppliedIndex(atLeast);
+                        : exported.withAppliedIndex(minAppliedIndex);
         FailPoint.INSTALL_FETCHED.reached();
-        mark(region, INSTALLING);
+        saveInstallState(region, INSTALLING);
         FailPoint.INSTALL_MARKED.reached();
         clear(region, range);
         FailPoint.INSTALL_CLEARED.reached();
-        compactBeforeIngest(region, range, tables);
-        live.cache().emptyAround(() -> ingest(tables));
+        compactBeforeIngest(region, range, files);
+        rocks.cache().clearAround(() -> ingest(files));
         FailPoint.INSTALL_INGESTED.reached();
         commitReplacement(region, new WriteSet(), installed);
         FailPoint.INSTALL_COMMITTED.reached();
         flush();
         FailPoint.INSTALL_FLUSHED.reached();
-        noteMore.run();
+        persistMetadata.run();
         writeSynced((database, batch) -> {
             ColumnFamilyHandle state = database.handle(ColumnFamily.RAFT_STATE);
             batch.put(state, new StateKey(region, Kind.SNAPSHOT).encode(), snapshot);
@@ -320,8 +322,8 @@ public final class ReplicaStorage {
      */
     private void compactBeforeIngest(RegionId region, KeyRange range, SnapshotFiles snapshot) {
         for (ColumnFamily family : ColumnFamily.replicated()) {
-            if (snapshot.of(family).size() > FEW_TABLES) {
-                live.<@Nullable Void>use(database -> {
+            if (snapshot.of(family).size() > MAX_UNCOMPACTED_INGEST_FILES) {
+                rocks.<@Nullable Void>use(database -> {
                     database.compact(family, family.rangeOf(region, range));
                     return null;
                 });
@@ -352,7 +354,7 @@ public final class ReplicaStorage {
     public <T> T readRegionState(
             ColumnFamily family, RegionId region, Function<Stream<RawEntry>, T> reader) {
         StorageBatch.checkKeyedByRegion(family);
-        return live.use(database -> {
+        return rocks.use(database -> {
             try (RangeCursor cursor =
                     database.cursor(family, family.rangeOf(region, KeyRange.ALL), false)) {
                 return reader.apply(cursor.entries());
@@ -368,30 +370,30 @@ public final class ReplicaStorage {
         return generations.getOrDefault(region, 0L);
     }
 
-    /** Whether an installation was begun and not finished. */
+    /** Returns whether a snapshot install or {@link #destroy} has started and not finished. */
     public boolean isInstalling(RegionId region) {
-        return mark(region) != null;
+        return installState(region) != null;
     }
 
     /**
-     * Whether {@link #destroy} was begun and not finished: then it must be repeated, for the
-     * replica was no member any more and would get its records again if it were started.
+     * Returns whether {@link #destroy} has started and not finished. The caller must then repeat
+     * it. Starting the removed replica instead would make it fetch a snapshot.
      */
     public boolean isBeingDestroyed(RegionId region) {
-        return Arrays.equals(mark(region), DESTROYING);
+        return Arrays.equals(installState(region), DESTROYING);
     }
 
-    private byte @Nullable [] mark(RegionId region) {
+    private byte @Nullable [] installState(RegionId region) {
         byte[] key = new StateKey(region, Kind.INSTALLING).encode();
-        return live.<byte @Nullable []>use(database -> database.get(ColumnFamily.RAFT_STATE, key));
+        return rocks.<byte @Nullable []>use(database -> database.get(ColumnFamily.RAFT_STATE, key));
     }
 
     /**
-     * Removes a replica: records, log and all that is known of it, durably. To be repeated if it is
-     * cut short; until then the region counts as one being installed.
+     * Durably deletes a replica's data, Raft log and metadata. An interrupted call must be
+     * repeated; until then, {@link #isInstalling} returns true.
      */
     public void destroy(RegionId region, KeyRange range) {
-        mark(region, DESTROYING);
+        saveInstallState(region, DESTROYING);
         FailPoint.DESTROY_MARKED.reached();
         clear(region, range);
         FailPoint.DESTROY_CLEARED.reached();
@@ -405,17 +407,17 @@ public final class ReplicaStorage {
         logs.remove(region);
     }
 
-    private void mark(RegionId region, byte[] why) {
+    private void saveInstallState(RegionId region, byte[] state) {
         writeSynced((database, batch) ->
                 batch.put(
                         database.handle(ColumnFamily.RAFT_STATE),
                         new StateKey(region, Kind.INSTALLING).encode(),
-                        why));
+                        state));
     }
 
     /** Deletes the region's entries from every replicated column family, in memory. */
     private void clear(RegionId region, KeyRange range) {
-        gate.needsReopening();
+        guard.disableRecovery();
         WriteSet writes = new WriteSet();
         for (ColumnFamily family : ColumnFamily.replicated()) {
             writes.add(new RangeDeletion(family, family.rangeOf(region, range)));
@@ -434,9 +436,10 @@ public final class ReplicaStorage {
     }
 
     /**
-     * A folder for table files on the engine's disk, empty; made if need be.
+     * Returns an empty staging directory for SST files on the engine's disk, creating it if
+     * necessary.
      *
-     * @param name what for; the same name gives the same folder
+     * @param name identifies the directory; the same name always gives the same path
      */
     public Path staging(String name) {
         return engine.staging(name);
@@ -453,19 +456,19 @@ public final class ReplicaStorage {
     private final class LogHost implements RaftLog.Host {
         @Override
         public void write(RaftLog.Write write) {
-            gate.refuseIfShut();
+            guard.checkNotSuspended();
             try {
                 write.run();
             } catch (DiskWriteException e) {
-                gate.needsReopening(); // a failed log recovers only when the engine is reopened
-                throw gate.failed(e);
+                guard.disableRecovery(); // a failed log recovers only when the engine is reopened
+                throw guard.failed(e);
             }
         }
 
         @Override
         public byte @Nullable [] snapshot(RegionId region) {
             byte[] key = new StateKey(region, Kind.SNAPSHOT).encode();
-            return live.<byte @Nullable []>use(store -> store.get(ColumnFamily.RAFT_STATE, key));
+            return rocks.<byte @Nullable []>use(store -> store.get(ColumnFamily.RAFT_STATE, key));
         }
 
         @Override
@@ -477,21 +480,21 @@ public final class ReplicaStorage {
     }
 
     /**
-     * How far the logs of all regions are durable, a number that grows with each change of them. If
-     * a data folder ever comes back with a lesser one, it has lost what it had promised.
+     * Returns the durable position of the Raft logs of all regions, which increases with every
+     * change. A data directory that restarts with a lower position has lost acknowledged writes.
      */
     public long durableLogPosition() {
         return logStore().durablePosition();
     }
 
     /**
-     * Writes snapshots and marks. Groups whose writes come while the disk syncs share the next
-     * fsync, with no thread in between; what is applied meanwhile goes on.
+     * Durably writes snapshot metadata or install state. Concurrent callers share an fsync (group
+     * commit), and applying entries continues meanwhile.
      */
-    private void writeSynced(Filling filling) {
+    private void writeSynced(BatchFiller filler) {
         engine.change(database -> {
             try (WriteBatch batch = new WriteBatch()) {
-                filling.fill(database, batch);
+                filler.fill(database, batch);
                 database.writeThenSync(batch);
             }
         });

@@ -1,9 +1,9 @@
 package io.flaredb.storage.engine;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.storage.CacheAllocationException;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
-import io.flaredb.storage.NoMemoryException;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
@@ -21,24 +21,24 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The database while it is open: whoever uses it holds a shared lock, so that closing and reopening
- * wait for what is running, and what comes later finds it closed instead of freed memory.
+ * Guards the lifetime of a {@link RocksStore}. Every use holds a shared lock, so closing and
+ * reopening wait for operations in flight. Later operations fail instead of accessing freed memory.
  */
 public final class RocksHandle implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RocksHandle.class);
     private static final long MIB = 1 << 20;
 
-    private final DataDirectory folder;
+    private final DataDirectory directory;
     private final StorageOptions options;
     private final RowCache cache;
     private final ReadWriteLock lock = new ReentrantReadWriteLock();
-    private volatile @Nullable RocksStore database; // changed and used under the lock
+    private volatile @Nullable RocksStore database; // replaced under the write lock
     private boolean closed; // guarded by lock
 
-    private RocksHandle(DataDirectory folder, StorageOptions options) {
-        this.folder = folder;
+    private RocksHandle(DataDirectory directory, StorageOptions options) {
+        this.directory = directory;
         this.options = options;
-        this.cache = recordCache(folder.path(), options.recordCacheBytes());
+        this.cache = newRowCache(directory.path(), options.rowCacheBytes());
         try {
             this.database = openWritable();
         } catch (RuntimeException | Error e) {
@@ -48,50 +48,52 @@ public final class RocksHandle implements AutoCloseable {
     }
 
     /**
-     * @throws NoMemoryException if the machine has not so much
+     * Allocates a row cache.
+     *
+     * @throws CacheAllocationException if there is not enough native memory
      */
-    public static RowCache recordCache(Path folder, long bytes) {
+    public static RowCache newRowCache(Path directory, long bytes) {
         try {
             return new RowCache(bytes);
-        } catch (OutOfMemoryError e) { // of the machine: the heap may be as good as empty
-            throw new NoMemoryException(
+        } catch (OutOfMemoryError e) { // native memory, not the Java heap
+            throw new CacheAllocationException(
                     "data directory "
-                            + folder
-                            + ": there is no memory for a record cache of "
+                            + directory
+                            + ": cannot allocate a row cache of "
                             + bytes / MIB
-                            + " MiB: make it smaller, or 0 for none",
+                            + " MiB; reduce its size, or set it to 0 to disable it",
                     e);
         }
     }
 
-    static RocksHandle open(DataDirectory folder, StorageOptions options) {
-        return new RocksHandle(folder, options);
+    static RocksHandle open(DataDirectory directory, StorageOptions options) {
+        return new RocksHandle(directory, options);
     }
 
-    /** What was written last of a record, if it waits to go to RocksDB. Waits for nobody. */
-    @Nullable Mutation pending(ColumnFamily family, Bytes key) {
-        RocksStore now = database;
-        return now == null ? null : now.pending(family, key);
+    /** Returns the key's mutation in the write buffer, or null if there is none. Never blocks. */
+    @Nullable Mutation buffered(ColumnFamily family, Bytes key) {
+        RocksStore current = database;
+        return current == null ? null : current.buffered(family, key);
     }
 
-    /** As {@link RocksStore#prefetch}. Waits for nobody. */
+    /** See {@link RocksStore#prefetch}. Never blocks. */
     void prefetch(ColumnFamily family, List<Bytes> keys) {
-        RocksStore now = database;
-        if (now != null) {
-            now.prefetch(family, keys);
+        RocksStore current = database;
+        if (current != null) {
+            current.prefetch(family, keys);
         }
     }
 
     /**
-     * What of the database need not be read again; keeps nothing once the database is closed. To be
-     * asked for what is not {@link #pending} only.
+     * Returns the row cache, which is empty after close. Look up a key only if it is not {@link
+     * #buffered}.
      */
     RowCache cache() {
         return cache;
     }
 
     /**
-     * Runs {@code use} on the open database. Safe from any thread.
+     * Runs {@code use} on the open database. Thread-safe.
      *
      * @throws IllegalStateException if the engine is closed
      */
@@ -100,11 +102,11 @@ public final class RocksHandle implements AutoCloseable {
         try {
             if (closed) {
                 throw new IllegalStateException(
-                        "the storage engine of data directory " + folder.path() + " is closed");
+                        "the storage engine of data directory " + directory.path() + " is closed");
             }
             if (database == null) {
                 throw new ReadFailedException(
-                        "data directory " + folder.path() + " could not be reopened", null);
+                        "data directory " + directory.path() + " could not be reopened", null);
             }
             return use.apply(database);
         } finally {
@@ -113,13 +115,15 @@ public final class RocksHandle implements AutoCloseable {
     }
 
     /**
-     * Closes the database and opens it again, which is how it gets over a failed write. RocksDB's
-     * own recovery is not enough: it may keep a log writer that refuses every further record
-     * (facebook/rocksdb issues 11643 and 12998), and the Java API has no call to resume. Opening
-     * also flushes what is in the log into new, synced tables, so that nothing stays in pages whose
-     * sync has failed. If opening fails, the database is opened for reading only.
+     * Closes and reopens the database to recover from a failed write. If opening fails, the
+     * database is opened read-only.
      *
-     * @throws StorageException if it cannot be written to yet
+     * <p>RocksDB's automatic recovery is not sufficient: it may keep a WAL writer that rejects all
+     * further writes (facebook/rocksdb issues 11643 and 12998), and the Java API has no resume
+     * call. Opening also flushes the WAL to new, synced SST files, so no data depends on pages
+     * whose fsync failed.
+     *
+     * @throws StorageException if the database is still not writable
      */
     void reopen() {
         lock.writeLock().lock();
@@ -127,14 +131,15 @@ public final class RocksHandle implements AutoCloseable {
             if (closed) {
                 return;
             }
-            cache.emptyAround(this::openAgain); // a write whose fate was unknown may show, or not
+            // the failed write may or may not be visible afterwards
+            cache.clearAround(this::openAgain);
         } finally {
             lock.writeLock().unlock();
         }
     }
 
     private void openAgain() {
-        folder.checkNotReplaced();
+        directory.checkNotReplaced();
         if (database != null) {
             database.close();
             database = null;
@@ -142,15 +147,15 @@ public final class RocksHandle implements AutoCloseable {
         try {
             database = openWritable();
         } catch (StorageException e) {
-            database = RocksStore.openReadOnly(folder, options, cache);
+            database = RocksStore.openReadOnly(directory, options, cache);
             throw e;
         }
     }
 
     private RocksStore openWritable() {
-        RocksStore opened = RocksStore.open(folder, options, cache);
+        RocksStore opened = RocksStore.open(directory, options, cache);
         try {
-            StoreFormat.establish(folder.path(), opened);
+            StoreFormat.establish(directory.path(), opened);
             return opened;
         } catch (RuntimeException | Error e) {
             opened.close();
@@ -158,27 +163,27 @@ public final class RocksHandle implements AutoCloseable {
         }
     }
 
-    private void closeIfHere(RocksStore open) {
+    private void closeUnlessReplaced(RocksStore open) {
         try {
-            folder.checkNotReplaced();
+            directory.checkNotReplaced();
         } catch (DataCorruptionException e) {
-            LOG.error("not closed until this process ends: {}", e.getMessage());
+            LOG.error("RocksDB stays open until the process exits: {}", e.getMessage());
             open.abandon();
             return;
         }
         open.close();
     }
 
-    /** Waits for what is running. Closing again does nothing. */
+    /** Waits for operations in flight and closes the database. Idempotent. */
     @Override
     public void close() {
         lock.writeLock().lock();
         try {
             closed = true;
             if (database != null) {
-                closeIfHere(database);
+                closeUnlessReplaced(database);
             }
-            cache.close(); // first: it may have what was written over since
+            cache.close(); // first, because the write buffer may be hiding stale cached entries
             database = null;
         } finally {
             lock.writeLock().unlock();

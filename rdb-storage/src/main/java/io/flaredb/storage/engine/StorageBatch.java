@@ -54,7 +54,7 @@ public final class StorageBatch implements AutoCloseable {
         this.sync = sync;
         this.committedState = engine.applyState(region);
         this.appliedIndex = committedState.appliedIndex();
-        this.cas = new CasEvaluator(engine.records(), committedState);
+        this.cas = new CasEvaluator(engine.reader(), committedState);
     }
 
     /**
@@ -172,7 +172,7 @@ public final class StorageBatch implements AutoCloseable {
      * the writes that follow overlap. Never reads from disk.
      */
     public void prefetchVersions(List<Bytes> keys) {
-        engine.records().prefetchVersions(keys);
+        engine.reader().prefetchVersions(keys);
     }
 
     /**

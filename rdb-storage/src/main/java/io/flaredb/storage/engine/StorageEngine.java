@@ -45,53 +45,54 @@ import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteBatch;
 
 /**
- * One data folder, open: raw and compare-and-swap records, and what a store knows about itself and
- * its regions.
+ * The storage engine of one data directory. It holds the raw and CAS entries and the metadata of
+ * the store and its regions.
  *
- * <p>Every write is in RocksDB's log and synced when the method returns, except those made through
- * {@link #replicas()}, which has a log of its own. Reads see what is committed, each from one
- * snapshot, and may come from any thread. Writers take turns: each holds the writer lock for one
- * call, or from {@link #newBatch} until the batch is closed.
+ * <p>Writes are synced to the WAL before they return, except for those made through {@link
+ * #replicas()}, which rely on the Raft log. Synced writes are serialized by a writer lock, which is
+ * held for one call, or from {@link #newBatch} until the batch is closed. Any thread may read. Each
+ * read sees committed data at a single point in time.
  *
- * <p>After a failed write reads go on, and writes are refused with {@link NotWritableException}
- * until the disk can be written again, which the next writer finds out; no restart is needed.
+ * <p>After a failed write, reads continue and writes throw {@link NotWritableException}. Later
+ * writes check whether the disk has recovered, so no restart is needed.
  *
- * <p>Every method that reads or writes records throws {@link IllegalStateException} once the engine
- * is closed, {@link DataCorruptionException} rather than serve bytes whose checksum is wrong, and
- * {@link ReadFailedException} if the disk cannot be read.
+ * <p>All reads and writes throw {@link IllegalStateException} after the engine is closed, {@link
+ * DataCorruptionException} on a checksum mismatch, and {@link ReadFailedException} if the disk
+ * cannot be read.
  */
 public final class StorageEngine implements AutoCloseable {
-    private final DataDirectory folder;
-    private final RocksHandle live;
+    private final DataDirectory directory;
+    private final RocksHandle rocks;
     private final @Nullable RaftLogStore log; // null for a placement driver
-    private final KvReader records;
+    private final KvReader reader;
     private final MetadataCache state = new MetadataCache();
-    private final WriteFailureGuard gate;
+    private final WriteFailureGuard guard;
     private final ReplicaStorage replicas;
     private final ReentrantLock writer = new ReentrantLock();
     private @Nullable StorageBatch openBatch; // guarded by writer
 
     private StorageEngine(
-            DataDirectory folder,
+            DataDirectory directory,
             StorageOptions options,
-            RocksHandle live,
+            RocksHandle rocks,
             @Nullable RaftLogStore log) {
-        this.folder = folder;
-        this.live = live;
+        this.directory = directory;
+        this.rocks = rocks;
         this.log = log;
-        this.records = new KvReader(live);
-        this.gate = new WriteFailureGuard(folder, options, live);
+        this.reader = new KvReader(rocks);
+        this.guard = new WriteFailureGuard(directory, options, rocks);
         this.replicas =
-                new ReplicaStorage(this, live, log, gate, new DiskSpaceMonitor(folder, options));
+                new ReplicaStorage(
+                        this, rocks, log, guard, new DiskSpaceMonitor(directory, options));
     }
 
     /**
-     * Opens the store in {@code dataDir}, or creates one if the folder is absent or empty.
+     * Opens the store in {@code dataDir}, or creates one if the directory is absent or empty.
      *
-     * @throws DataDirectoryInUseException if another engine has it open, here or in another process
-     * @throws DataDirectoryUnusableException if it cannot be used: no directory, not accessible,
-     *     foreign files, an unknown column family, a newer format
-     * @throws DataCorruptionException if it is damaged
+     * @throws DataDirectoryInUseException if another engine in any process has the directory open
+     * @throws DataDirectoryUnusableException if the path is not an accessible directory, or has
+     *     unrelated files, an unknown column family or an unsupported format
+     * @throws DataCorruptionException if the data is corrupt
      */
     public static StorageEngine open(Path dataDir, StorageOptions options) {
         return openFor(dataDir, options, null);
@@ -103,55 +104,59 @@ public final class StorageEngine implements AutoCloseable {
         if (!DataDirectory.isDataDirectory(dataDir) && RocksDirectory.hasCurrentFile(dataDir)) {
             RocksStore.storedFamilies(dataDir); // an unknown column family is the clearer error
         }
-        DataDirectory folder = DataDirectory.lock(dataDir);
-        RocksHandle live = null;
+        DataDirectory directory = DataDirectory.lock(dataDir);
+        RocksHandle rocks = null;
         RaftLogStore log = null;
         try {
-            folder.deleteStaging(); // first: opening may need the space
-            live = RocksHandle.open(folder, options);
-            folder.markOpened();
-            log = RaftLogOpener.open(folder, options, live, expected);
-            StorageEngine engine = new StorageEngine(folder, options, live, log);
+            directory.deleteStaging(); // first: opening may need the space
+            rocks = RocksHandle.open(directory, options);
+            directory.markOpened();
+            log = RaftLogOpener.open(directory, options, rocks, expected);
+            StorageEngine engine = new StorageEngine(directory, options, rocks, log);
             engine.loadState();
             return engine;
         } catch (RuntimeException | Error e) {
             if (log != null) {
                 log.close();
             }
-            if (live != null) {
-                live.close();
+            if (rocks != null) {
+                rocks.close();
             }
-            folder.close();
+            directory.close();
             throw e;
         }
     }
 
     /**
-     * The same, for a process of one role.
+     * Opens the store like {@link #open(Path, StorageOptions)} and checks its role.
      *
-     * @throws DataDirectoryUnusableException also if the folder belongs to a process of another
-     *     role
+     * @throws DataDirectoryUnusableException if the directory belongs to a different role
      */
     public static StorageEngine open(Path dataDir, StorageOptions options, ProcessRole expected) {
         return openFor(dataDir, options, expected);
     }
 
-    /** Who the folder belongs to; empty: nobody has said so yet. */
+    /** Returns the identity of the data directory, or empty if none has been written. */
     public Optional<StoreIdentity> identity() {
         return Optional.ofNullable(state.identity());
     }
 
     /**
-     * Says who the folder belongs to. Durable when it returns.
+     * Writes the identity of the data directory, durably on return.
      *
-     * @throws IllegalArgumentException if that contradicts what is stored
+     * @throws IllegalArgumentException if it conflicts with the stored identity
      */
     public void writeIdentity(StoreIdentity next) {
-        asWriter(() -> {
+        withWriterLock(() -> {
             StoreIdentity known = state.identity();
             if (known != null && !known.mayBecome(next)) {
                 throw new IllegalArgumentException(
-                        "data directory " + folder.path() + " is " + known + ", not " + next);
+                        "data directory "
+                                + directory.path()
+                                + " has the identity "
+                                + known
+                                + ", which cannot be changed to "
+                                + next);
             }
             putState(StateKey.IDENTITY, StateValue.ofIdentity(next));
             state.identity(next);
@@ -159,35 +164,35 @@ public final class StorageEngine implements AutoCloseable {
     }
 
     /**
-     * Adds a region or changes its descriptor. Durable when it returns.
+     * Adds a region or updates its descriptor, durably on return.
      *
-     * @param id not 0
+     * @param id must not be 0
      * @param descriptor opaque to the engine
      */
     public void putRegion(RegionId id, byte[] descriptor) {
         checkUserRegion(id);
         byte[] copy = descriptor.clone();
-        asWriter(() -> {
+        withWriterLock(() -> {
             putState(new StateKey(id, StateKey.Kind.DESCRIPTOR), copy);
             state.descriptor(id, copy);
         });
     }
 
     /**
-     * Forgets a region: descriptor, applied index, version floor and what replication keeps about
-     * it, but not its records and log. Durable when it returns.
+     * Deletes a region's descriptor, apply state and snapshot metadata, durably on return. Its data
+     * and Raft log are not deleted.
      *
-     * @param id not 0
+     * @param id must not be 0
      */
     public void removeRegion(RegionId id) {
         checkUserRegion(id);
-        asWriter(() -> {
+        withWriterLock(() -> {
             write((database, batch) -> RegionMetadata.delete(database, batch, id));
             state.remove(id);
         });
     }
 
-    /** The descriptors of all regions: a copy. */
+    /** Returns a copy of the descriptors of all regions. */
     public Map<RegionId, byte[]> regions() {
         return state.descriptors();
     }
@@ -205,20 +210,21 @@ public final class StorageEngine implements AutoCloseable {
     }
 
     /**
-     * To be called now and then: files that change hands under an open engine are in danger.
+     * Checks that the data directory has not been replaced. Call it periodically, because an open
+     * engine could corrupt the files of a replacement.
      *
-     * @throws DataCorruptionException if another folder has come to the path of this one; then the
-     *     process must end
+     * @throws DataCorruptionException if a different directory is now at the path; the process must
+     *     then exit
      */
-    public void checkFolder() {
+    public void checkDirectoryNotReplaced() {
         try {
-            folder.checkNotReplaced();
+            directory.checkNotReplaced();
         } catch (DataCorruptionException e) {
-            gate.failed(DiskWriteException.of(e)); // stops appends to the replaced directory
+            guard.failed(DiskWriteException.of(e)); // stops appends to the replaced directory
             if (log != null) {
                 log.abandon();
             }
-            live.use(database -> {
+            rocks.use(database -> {
                 database.abandon();
                 return null;
             });
@@ -226,7 +232,7 @@ public final class StorageEngine implements AutoCloseable {
         }
     }
 
-    /** The engine as replication uses it. */
+    /** Returns the storage operations for replicated regions. */
     public ReplicaStorage replicas() {
         return replicas;
     }
@@ -246,7 +252,7 @@ public final class StorageEngine implements AutoCloseable {
             if (openBatch != null) {
                 throw new IllegalStateException("this thread has a batch open already");
             }
-            gate.pass(this::loadState);
+            guard.ensureWritable(this::loadState);
             openBatch = new StorageBatch(this, region, true);
             return openBatch;
         } catch (RuntimeException | Error e) {
@@ -285,28 +291,28 @@ public final class StorageEngine implements AutoCloseable {
         }
     }
 
-    /** The value of a raw key; null: absent. */
+    /** Returns the value of a raw key, or null if the key is absent. */
     public @Nullable Bytes get(Bytes key) {
-        return records.get(key);
+        return reader.get(key);
     }
 
-    /** Version and value of a compare-and-swap key; null: absent. */
+    /** Returns the version and value of a CAS key, or null if the key is absent. */
     public @Nullable CasValue getVersioned(Bytes key) {
-        return records.getVersioned(key);
+        return reader.getVersioned(key);
     }
 
     /**
-     * As {@link #get}, but never waits for a disk.
+     * Reads a raw key like {@link #get}, but never reads from disk.
      *
-     * @return null: absent, or not known without the disk
+     * @return null if the key is absent or the read would need the disk
      */
     public @Nullable Bytes getFromMemory(Bytes key) {
-        return records.getFromMemory(key);
+        return reader.getFromMemory(key);
     }
 
-    /** As {@link #getVersioned}, but never waits for a disk; null as in {@link #getFromMemory}. */
+    /** Reads a CAS key without reading from disk, like {@link #getFromMemory}. */
     public @Nullable CasValue getVersionedFromMemory(Bytes key) {
-        return records.getVersionedFromMemory(key);
+        return reader.getVersionedFromMemory(key);
     }
 
     /**
@@ -316,12 +322,12 @@ public final class StorageEngine implements AutoCloseable {
      *     returned even if it is larger
      */
     public BatchPage<RawEntry> getAll(List<Bytes> keys, long maxBytes) {
-        return records.getAll(keys, maxBytes);
+        return reader.getAll(keys, maxBytes);
     }
 
     /** Reads CAS keys like {@link #getAll}. A version counts as 8 bytes. */
     public BatchPage<CasEntry> getAllVersioned(List<Bytes> keys, long maxBytes) {
-        return records.getAllVersioned(keys, maxBytes);
+        return reader.getAllVersioned(keys, maxBytes);
     }
 
     /**
@@ -329,7 +335,7 @@ public final class StorageEngine implements AutoCloseable {
      * has skipped 64 MiB of values, which bounds the work of one call.
      */
     public ScanPage<RawEntry> scan(RangeScan scan) {
-        return records.scan(scan);
+        return reader.scan(scan);
     }
 
     /** Reads one page of raw entries in ascending order, with values; see {@link RangeScan}. */
@@ -339,7 +345,7 @@ public final class StorageEngine implements AutoCloseable {
 
     /** Reads one page of CAS entries like {@link #scan(RangeScan)}. */
     public ScanPage<CasEntry> scanVersioned(RangeScan scan) {
-        return records.scanVersioned(scan);
+        return reader.scanVersioned(scan);
     }
 
     /** Reads one page of CAS entries in ascending order, with values; see {@link RangeScan}. */
@@ -354,55 +360,55 @@ public final class StorageEngine implements AutoCloseable {
      * @param limit at least 1
      */
     public CountPage count(KeyRange range, int limit) {
-        return records.count(ColumnFamily.RAW, range, limit);
+        return reader.count(ColumnFamily.RAW, range, limit);
     }
 
     /** Counts CAS keys like {@link #count}. */
     public CountPage countVersioned(KeyRange range, int limit) {
-        return records.count(ColumnFamily.CAS, range, limit);
+        return reader.count(ColumnFamily.CAS, range, limit);
     }
 
     /**
-     * About how many bytes the records of each range, raw and compare-and-swap, take: on disk after
-     * compression, and in memory as far as they are not flushed yet.
+     * Returns the approximate size of the raw and CAS entries in each range: their compressed size
+     * in SST files plus their size in memtables.
      */
     public long[] approximateSizesBytes(List<KeyRange> ranges) {
-        return records.approximateSizesBytes(ranges);
+        return reader.approximateSizesBytes(ranges);
     }
 
-    /** Sizes, read now. */
+    /** Returns the current disk usage. */
     public StorageStats stats() {
-        return live.use(database ->
+        return rocks.use(database ->
                 new StorageStats(
                         database.property("rocksdb.live-sst-files-size"),
-                        folder.diskBytes(),
-                        folder.freeBytes()));
+                        directory.diskBytes(),
+                        directory.freeBytes()));
     }
 
     /**
-     * Waits for what is running, a batch that another thread has open included, then lets go of the
-     * folder. Closing again does nothing.
+     * Waits for operations in flight, including other threads' open batches, and then releases the
+     * data directory. Idempotent.
      */
     @Override
     public void close() {
         writer.lock();
         try {
-            live.close();
+            rocks.close();
             if (log != null) {
                 log.close();
             }
-            folder.close();
+            directory.close();
         } finally {
             writer.unlock();
         }
     }
 
     Path staging(String name) {
-        return folder.staging(name);
+        return directory.staging(name);
     }
 
-    KvReader records() {
-        return records;
+    KvReader reader() {
+        return reader;
     }
 
     /**
@@ -415,7 +421,7 @@ public final class StorageEngine implements AutoCloseable {
             if (sync) {
                 database.write(writes);
             } else {
-                database.writeUnlogged(writes);
+                database.writeWithoutWal(writes);
             }
         });
         state.applyState(region, applyState);
@@ -428,15 +434,15 @@ public final class StorageEngine implements AutoCloseable {
         }
     }
 
-    /** Puts records into a batch that is about to be written. */
-    interface Filling {
+    /** Adds changes to a RocksDB write batch. */
+    interface BatchFiller {
         void fill(RocksStore database, WriteBatch batch) throws RocksDBException;
     }
 
-    private void asWriter(Runnable change) {
+    private void withWriterLock(Runnable change) {
         writer.lock();
         try {
-            gate.pass(this::loadState);
+            guard.ensureWritable(this::loadState);
             change.run();
         } finally {
             writer.unlock();
@@ -448,38 +454,38 @@ public final class StorageEngine implements AutoCloseable {
                 batch.put(database.handle(ColumnFamily.RAFT_STATE), key.encode(), value));
     }
 
-    private void write(Filling filling) {
+    private void write(BatchFiller filler) {
         change(database -> {
             try (WriteBatch batch = new WriteBatch()) {
-                filling.fill(database, batch);
+                filler.fill(database, batch);
                 database.write(batch);
             }
         });
     }
 
-    /** Changes the database in some way that may fail for good. */
+    /** A RocksDB write whose failure suspends further writes. */
     interface Change {
-        void on(RocksStore database) throws RocksDBException;
+        void apply(RocksStore database) throws RocksDBException;
     }
 
     void change(Change change) {
-        gate.refuseIfShut();
+        guard.checkNotSuspended();
         RocksDBException failure =
-                live.<@Nullable RocksDBException>use(database -> {
+                rocks.<@Nullable RocksDBException>use(database -> {
                     try {
-                        change.on(database);
+                        change.apply(database);
                         return null;
                     } catch (RocksDBException e) {
                         return e;
                     }
                 });
         if (failure != null) {
-            throw gate.failed(failure);
+            throw guard.failed(failure);
         }
     }
 
     private void loadState() {
-        live.<@Nullable Void>use(database -> {
+        rocks.<@Nullable Void>use(database -> {
             state.load(database);
             return null;
         });
@@ -487,7 +493,7 @@ public final class StorageEngine implements AutoCloseable {
 
     private static void checkUserRegion(RegionId id) {
         if (id.equals(RegionId.STORE)) {
-            throw new IllegalArgumentException("region id is 0: allowed are 1 and above");
+            throw new IllegalArgumentException("region ID is 0; it must be at least 1");
         }
     }
 }

@@ -14,132 +14,129 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Whether writes are possible. A failed write shuts the gate; the next writers try to open it
- * again, so no thread is needed to watch the disk.
- *
- * <p>Thread-safe.
+ * Suspends writes after a write fails. Later writers attempt the recovery, so no background thread
+ * is needed to monitor the disk. Thread-safe.
  */
 final class WriteFailureGuard {
     private static final Logger LOG = LoggerFactory.getLogger(WriteFailureGuard.class);
 
     /**
-     * Least time between two attempts. Each closes and opens the database, holding up reads: not
-     * for each of many waiting writes, nor again and again on a disk whose every sync fails.
+     * The minimum interval between recovery attempts. Each attempt reopens RocksDB, which blocks
+     * reads.
      */
     private static final long RETRY_NANOS = 1_000_000_000L;
 
-    /** Of a disk, at most this fraction must be free before writes resume. */
-    private static final int SPARE_FRACTION = 16;
+    /** Limits the free space required for the new WAL to 1/16 of the disk. */
+    private static final int DISK_DIVISOR = 16;
 
-    private final DataDirectory folder;
+    private final DataDirectory directory;
     private final StorageOptions options;
-    private final RocksHandle live;
+    private final RocksHandle rocks;
     private volatile @Nullable String reason;
-    private volatile boolean needsReopening;
+    private volatile boolean recoveryDisabled;
     private boolean diskFull; // guarded by this
-    private boolean damaged; // guarded by this
+    private boolean corrupt; // guarded by this
     private @Nullable Long lastAttemptNanos; // guarded by this
 
-    WriteFailureGuard(DataDirectory folder, StorageOptions options, RocksHandle live) {
-        this.folder = folder;
+    WriteFailureGuard(DataDirectory directory, StorageOptions options, RocksHandle rocks) {
+        this.directory = directory;
         this.options = options;
-        this.live = live;
+        this.rocks = rocks;
     }
 
-    /** Why writes are suspended; null: they are not. Any thread. */
+    /** Returns why writes are suspended, or null if they are not. */
     @Nullable String reason() {
         return reason;
     }
 
     /**
-     * From now on there is something in memory that reopening the database would lose: a gate that
-     * shuts stays shut.
+     * Makes any later suspension permanent. Call it before writing without the WAL, because
+     * reopening RocksDB would lose such writes.
      */
-    void needsReopening() {
-        needsReopening = true;
+    void disableRecovery() {
+        recoveryDisabled = true;
     }
 
-    /**
-     * @throws NotWritableException if writes are suspended
-     */
-    void refuseIfShut() {
+    /** Throws {@link NotWritableException} if writes are suspended. */
+    void checkNotSuspended() {
         if (reason != null) {
-            throw refusal();
+            throw notWritable();
         }
     }
 
     /**
-     * Says what a failed write came to, and suspends further ones unless it surely had no effect.
+     * Returns the exception to throw for a failed write. Suspends writes unless the cause is a
+     * write stall, in which case nothing was written.
      */
     StorageException failed(RocksDBException e) {
         return RocksErrors.isStall(e)
-                ? RocksErrors.onWrite(folder.path(), e)
+                ? RocksErrors.onWrite(directory.path(), e)
                 : failed(RocksErrors.asDiskWrite(e));
     }
 
     /** Suspends writes and returns the exception to throw for the failed one. */
     synchronized StorageException failed(DiskWriteException e) {
-        StorageException failure = e.toStorageException(folder.path());
+        StorageException failure = e.toStorageException(directory.path());
         diskFull = e.kind() == DiskWriteException.Kind.DISK_FULL;
-        damaged = e.kind() == DiskWriteException.Kind.CORRUPTION;
+        corrupt = e.kind() == DiskWriteException.Kind.CORRUPTION;
         reason = e.reason();
         LOG.error("writes are suspended: {}", failure.getMessage());
         return failure;
     }
 
     /**
-     * Returns if writes are possible, having reopened the database if that was needed.
+     * Returns normally if the engine is writable, reopening RocksDB first if writes were suspended.
      *
-     * @param reload reads again what was last written, since the fate of the failed write shows
-     * @throws NotWritableException if they are not
-     * @throws DataCorruptionException if reopening finds that they never will be
+     * @param reload reloads cached metadata, which the failed write may have changed
+     * @throws NotWritableException if writes remain suspended
+     * @throws DataCorruptionException if reopening finds corruption
      */
-    synchronized void pass(Runnable reload) {
+    synchronized void ensureWritable(Runnable reload) {
         if (reason == null) {
             return;
         }
-        if (damaged || needsReopening || !mayTry()) {
-            throw refusal();
+        if (corrupt || recoveryDisabled || !shouldAttemptRecovery()) {
+            throw notWritable();
         }
         lastAttemptNanos = System.nanoTime();
         try {
-            live.reopen();
+            rocks.reopen();
             reload.run();
-        } catch (DataCorruptionException e) { // nothing will make it writable again
-            damaged = true;
+        } catch (DataCorruptionException e) { // not recoverable
+            corrupt = true;
             throw e;
         } catch (StorageException e) {
             LOG.warn("writes stay suspended: {}", e.getMessage());
-            throw refusal();
+            throw notWritable();
         }
         reason = null;
-        LOG.info("writes to data directory {} are possible again", folder.path());
+        LOG.info("writes to data directory {} have resumed", directory.path());
     }
 
     /**
-     * Opening flushes the old logs into tables and starts a new log, so that much must be free;
-     * with less, it would fail halfway or fill the disk at the first write. A small disk cannot
-     * spare a whole write buffer for the new log.
+     * Returns the free space needed to reopen RocksDB, which flushes the old WAL files to SST files
+     * and starts a new WAL. With less space, it would fail midway or at the first write. A small
+     * disk is not required to have space for a whole memtable.
      */
     private long neededBytes() {
-        return RocksDirectory.walBytes(folder.path())
-                + Math.min(options.writeBufferBytes(), folder.diskBytes() / SPARE_FRACTION);
+        return RocksDirectory.walBytes(directory.path())
+                + Math.min(options.writeBufferBytes(), directory.diskBytes() / DISK_DIVISOR);
     }
 
-    private boolean mayTry() {
-        if (diskFull && folder.freeBytes() < neededBytes()) {
+    private boolean shouldAttemptRecovery() {
+        if (diskFull && directory.freeBytes() < neededBytes()) {
             return false;
         }
         return lastAttemptNanos == null || System.nanoTime() - lastAttemptNanos >= RETRY_NANOS;
     }
 
-    private synchronized NotWritableException refusal() {
+    private synchronized NotWritableException notWritable() {
         String space =
                 diskFull
                         ? " (%d KiB free, %d KiB required)"
-                                .formatted(folder.freeBytes() / 1024, neededBytes() / 1024)
+                                .formatted(directory.freeBytes() / 1024, neededBytes() / 1024)
                         : "";
         return new NotWritableException(
-                "data directory " + folder.path() + " is not writable: " + reason + space, null);
+                "data directory " + directory.path() + " is not writable: " + reason + space, null);
     }
 }

@@ -9,17 +9,17 @@ import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Column family {@code raft_state} in memory: it is small, and asked for with every request.
+ * Caches the {@code raft_state} column family, which is small and is read for every request.
  *
- * <p>Changed after the write that makes it so, by the holder of the engine's writer lock or, for
- * the progress of a replicated region, by the thread that applies its log; read by any thread.
+ * <p>The cache is updated after the corresponding write, by the holder of the engine's writer lock
+ * or, for the apply state of a replicated region, by its apply thread. Any thread may read it.
  */
 public final class MetadataCache {
     private final Map<RegionId, byte[]> descriptors = new ConcurrentHashMap<>();
     private final Map<RegionId, ApplyState> applyStates = new ConcurrentHashMap<>();
     private volatile @Nullable StoreIdentity identity;
 
-    /** Takes over what is stored: at the start, and when the fate of a write is not known. */
+    /** Loads the stored metadata, at startup and after a write with an unknown outcome. */
     public void load(RocksStore database) {
         RegionMetadata stored = RegionMetadata.read(database);
         descriptors.keySet().retainAll(stored.descriptors().keySet());
@@ -46,7 +46,7 @@ public final class MetadataCache {
         applyStates.put(region, written);
     }
 
-    /** A copy. */
+    /** Returns a copy of all region descriptors. */
     public Map<RegionId, byte[]> descriptors() {
         Map<RegionId, byte[]> copy = new TreeMap<>();
         descriptors.forEach((id, descriptor) -> copy.put(id, descriptor.clone()));

@@ -1,6 +1,6 @@
 package io.flaredb.storage.meta;
 
-/** Which kind of process a data folder belongs to. */
+/** The kind of process that owns a data directory. */
 public enum ProcessRole {
     PLACEMENT_DRIVER("a placement driver"),
     STORE("a store");
@@ -11,7 +11,7 @@ public enum ProcessRole {
         this.description = description;
     }
 
-    /** For messages: "a store". */
+    /** Returns the role as it appears in messages, such as "a store". */
     public String description() {
         return description;
     }

@@ -6,7 +6,7 @@ import io.flaredb.storage.RegionId;
 import java.nio.ByteBuffer;
 
 /**
- * A key of column family {@code raft_state}.
+ * A key in the {@code raft_state} column family.
  *
  * <pre>
  *  0           8      9
@@ -16,16 +16,16 @@ import java.nio.ByteBuffer;
  * +-----------+------+
  *
  * kind                 value
- * 1 format             [format version u32 BE]; region 0 only; its presence says that the creation
+ * 1 format             [format version u32 BE]; region 0 only; its presence shows that the creation
  *                      of the store was completed
  * 2 identity           [role u8][uuid 16 bytes][cluster id u64 BE][store id u64 BE]; region 0 only
  * 3 descriptor         opaque; never region 0
  * 4 applied index      [u64 BE]; absent: 0
  * 5 version floor      [u64 BE]; absent: 0
  * 7 Raft log engine    [u8]; region 0 only; absent: the directory has no Raft log
- * 9 snapshot           opaque: what was reached when the log was last cut
- * 10 installing        empty: the region's records are neither the old ones nor the new; [u8 1]: they
- *                      are being removed for good; absent: neither
+ * 9 snapshot           opaque: the metadata of the snapshot at the last log compaction
+ * 10 installing        empty: a snapshot install is in progress; [u8 1]: the replica is being
+ *                      destroyed; absent: neither
  * 11 highest version   [u64 BE]; absent: 0
  * </pre>
  *
@@ -68,7 +68,9 @@ public record StateKey(RegionId region, Kind kind) {
     }
 
     /**
-     * @throws DataCorruptionException if {@code stored} is no key of this layout
+     * Decodes a key.
+     *
+     * @throws DataCorruptionException if {@code stored} is not a valid key
      */
     public static StateKey decode(byte[] stored) {
         if (stored.length == SIZE_BYTES) {

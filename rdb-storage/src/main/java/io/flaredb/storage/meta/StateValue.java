@@ -6,7 +6,10 @@ import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.UUID;
 
-/** The values of column family {@code raft_state}, as drawn at {@link StateKey}. */
+/**
+ * Encodes and decodes the values of the {@code raft_state} column family. {@link StateKey}
+ * documents the layouts.
+ */
 public final class StateValue {
     private static final int IDENTITY_BYTES = 1 + 4 * Long.BYTES;
 

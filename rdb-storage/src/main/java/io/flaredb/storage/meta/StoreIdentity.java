@@ -3,15 +3,15 @@ package io.flaredb.storage.meta;
 import java.util.UUID;
 
 /**
- * Who a data folder belongs to. What is once known never changes.
+ * Identifies the owner of a data directory. A field never changes after it is assigned.
  *
- * @param role kind of process
- * @param uuid made up when the folder was created
- * @param clusterId unsigned; 0: not known yet
- * @param storeId unsigned; 0: not known yet, or a placement driver
+ * @param role the kind of process
+ * @param uuid generated when the directory is created
+ * @param clusterId unsigned; 0 if not yet assigned
+ * @param storeId unsigned; 0 if not yet assigned, and for a placement driver
  */
 public record StoreIdentity(ProcessRole role, UUID uuid, long clusterId, long storeId) {
-    /** Whether {@code next} only adds what is not known here. */
+    /** Returns whether {@code next} differs from this identity only in unassigned fields. */
     public boolean mayBecome(StoreIdentity next) {
         return role == next.role
                 && uuid.equals(next.uuid)

@@ -130,9 +130,9 @@ public final class RaftLog {
         if (order < 0 || (order == 0 && !log.hasRetainedEntries())) {
             return;
         }
-        FailPoint.LOG_CUTTING.reached();
+        FailPoint.LOG_COMPACTING.reached();
         write(() -> log.truncatePrefix(firstKept));
-        FailPoint.LOG_CUT.reached();
+        FailPoint.LOG_COMPACTED.reached();
     }
 
     /**
@@ -189,6 +189,6 @@ public final class RaftLog {
      */
     public void saveSnapshot(byte[] snapshot) {
         host.saveSnapshot(region, snapshot);
-        FailPoint.SNAPSHOT_NOTED.reached();
+        FailPoint.SNAPSHOT_SAVED.reached();
     }
 }

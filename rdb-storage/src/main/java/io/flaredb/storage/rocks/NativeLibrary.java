@@ -7,27 +7,30 @@ import org.jspecify.annotations.Nullable;
 import org.rocksdb.RocksDB;
 
 /**
- * RocksDB's native code. Unless {@code java.library.path} leads to it, it unpacks itself into a
- * temporary folder, which a container may not have. Once that has failed RocksDB must not be asked
- * again: it would wait for the first time to end.
+ * Loads RocksDB's native library once and caches any failure. Unless the library is on {@code
+ * java.library.path}, RocksDB extracts it to a temporary directory, which a container may lack. A
+ * failed load must not be retried, because RocksDB would wait for the first attempt to finish.
  */
 public final class NativeLibrary {
     /**
-     * Loaded on a thread of its own: RocksDB asks another process which C library there is, and
-     * whoever is interrupted while he waits for that would never know.
+     * The load failure, if any. Loading runs on its own thread, because RocksDB detects the C
+     * library with a subprocess and would swallow an interrupt while it waits.
      */
-    @SuppressWarnings("StaticAssignmentOfThrowable") // it is loaded once, so it fails once
-    private static final @Nullable Throwable PROBLEM =
+    @SuppressWarnings("StaticAssignmentOfThrowable") // the only load attempt has one result
+    private static final @Nullable Throwable LOAD_FAILURE =
             CompletableFuture.supplyAsync(
-                            Loading::problem,
+                            Loader::tryLoad,
                             task -> Thread.ofPlatform().daemon().name("load-rocksdb").start(task))
                     .join();
 
     private NativeLibrary() {}
 
-    /** A class of its own, too: the thread cannot wait for this one, which waits for it. */
-    private static final class Loading {
-        static @Nullable Throwable problem() {
+    /**
+     * A separate class, because calling into the outer class during its initialization would
+     * deadlock.
+     */
+    private static final class Loader {
+        static @Nullable Throwable tryLoad() {
             try {
                 RocksDB.loadLibrary();
                 return null;
@@ -38,23 +41,29 @@ public final class NativeLibrary {
     }
 
     /**
-     * @param dataDir what is to be opened with it
-     * @throws DataDirectoryUnusableException if it cannot be loaded
+     * Checks that the native library is loaded.
+     *
+     * @param dataDir the data directory to name in the error message
+     * @throws DataDirectoryUnusableException if the library cannot be loaded
      */
     public static void require(Path dataDir) {
-        if (PROBLEM != null) {
-            Throwable cause = PROBLEM.getCause() == null ? PROBLEM : PROBLEM.getCause();
+        if (LOAD_FAILURE != null) {
+            Throwable cause =
+                    LOAD_FAILURE.getCause() == null ? LOAD_FAILURE : LOAD_FAILURE.getCause();
             throw new DataDirectoryUnusableException(
-                    ("data directory %s cannot be opened: RocksDB's native code cannot be loaded by way"
-                                    + " of %s (%s). Name another folder, where files may be written"
-                                    + " and run, by the environment variable ROCKSDB_SHAREDLIB_DIR")
-                            .formatted(dataDir, unpackedTo(), cause.getMessage()),
-                    PROBLEM);
+                    ("data directory %s cannot be opened: RocksDB's native"
+                                    + " library cannot be loaded from %s (%s); set the"
+                                    + " environment variable ROCKSDB_SHAREDLIB_DIR to a"
+                                    + " writable directory that allows execution")
+                            .formatted(dataDir, extractionDirectory(), cause.getMessage()),
+                    LOAD_FAILURE);
         }
     }
 
-    private static String unpackedTo() {
-        String named = System.getenv("ROCKSDB_SHAREDLIB_DIR");
-        return named == null || named.isEmpty() ? System.getProperty("java.io.tmpdir") : named;
+    private static String extractionDirectory() {
+        String configured = System.getenv("ROCKSDB_SHAREDLIB_DIR");
+        return configured == null || configured.isEmpty()
+                ? System.getProperty("java.io.tmpdir")
+                : configured;
     }
 }

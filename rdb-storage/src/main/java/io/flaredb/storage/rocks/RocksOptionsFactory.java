@@ -12,38 +12,43 @@ import org.rocksdb.LRUCache;
 import org.rocksdb.RocksDB;
 import org.rocksdb.WALRecoveryMode;
 
-/** RocksDB's options for a store. Owns their native memory; close it after the database. */
+/**
+ * Creates the RocksDB options of a store and owns their native memory. Close it after the database.
+ */
 public final class RocksOptionsFactory implements AutoCloseable {
     private static final double BLOOM_BITS_PER_KEY = 10;
 
     private static final int PROCESSORS = Runtime.getRuntime().availableProcessors();
 
-    /** Threads that flush and compact. */
+    /** The number of flush and compaction threads. */
     public static final int BACKGROUND_JOBS = Math.clamp(PROCESSORS / 2, 2, 8);
 
-    /** Of one compaction: with few of them nothing else would go on. */
-    private static final int COMPACTING_THREADS = Math.clamp(PROCESSORS / 4, 1, 4);
+    /** The threads per compaction, limited so that a small machine has CPU left for requests. */
+    private static final int MAX_SUBCOMPACTIONS = Math.clamp(PROCESSORS / 4, 1, 4);
 
     /**
-     * Least size of the parts that the block cache has, each with a lock of its own. An entry that
-     * does not fit its part is read again each time, and a table's filter has 1.25 B for each key.
+     * The minimum size of a block cache shard. A block that does not fit its shard is reread on
+     * every access, and the filter block of an SST file takes 1.25 bytes per key.
      */
-    private static final long LEAST_SHARD_BYTES = 16L << 20;
+    private static final long MIN_SHARD_BYTES = 16L << 20;
 
-    private static final int MOST_SHARD_BITS = 6;
-
-    /** Of the block cache, for indexes and filters: a scan would drive them out. */
-    private static final double HIGH_PRIORITY_PART = 0.5;
-
-    /** Deleted or overwritten records that a scan may pass in memory before that is flushed. */
-    private static final int MOST_PASSED_IN_MEMORY = 20_000;
+    private static final int MAX_SHARD_BITS = 6;
 
     /**
-     * Of writes that come at the same time one thread fills the memtable. To wake the others, so
-     * that each does its own, costs more than it saves, unless that one thread cannot keep up: it
-     * takes a fifth to a quarter of the processor time of a write, on all threads together.
+     * The share of the block cache reserved for indexes and filters, so that scans do not evict
+     * them.
      */
-    private static final int FEW_PROCESSORS = 4;
+    private static final double HIGH_PRIORITY_RATIO = 0.5;
+
+    /** A memtable is flushed when a scan skips this many deleted or overwritten entries in it. */
+    private static final int SCAN_FLUSH_TRIGGER = 20_000;
+
+    /**
+     * Up to this many cores, the write group leader inserts all of the group's writes into the
+     * memtable. Waking the other writers costs more than it saves unless the leader is the
+     * bottleneck. Inserts take 20 to 25% of the total CPU time of a write.
+     */
+    private static final int MAX_CORES_FOR_SERIAL_INSERTS = 4;
 
     /**
      * A memtable with this many range tombstones is flushed. The first read after each new
@@ -56,21 +61,20 @@ public final class RocksOptionsFactory implements AutoCloseable {
     private static final long GIB = 1024 * MIB;
 
     /**
-     * Where writes stop until compacting has caught up: RocksDB's defaults. It would slow them down
-     * before that (from 20 tables and 64 GiB on), which is of no use here: writes to a log don't
-     * wait inside RocksDB, see {@link WriteStallRetry}, and of those that it slows down it gives
-     * room only to who waits there. One of more than some KiB that tries again and again comes
-     * through as little as if writes were stopped, but for as long as compacting takes to get below
-     * those.
+     * RocksDB's default thresholds for stopping writes. The slowdown thresholds (by default 20
+     * files and 64 GiB) are raised to the same values. Writes here never wait inside RocksDB (see
+     * {@link WriteStallRetry}), and a slowdown admits only writers that do. It would therefore
+     * block any write above a few KiB like a full stop, and for longer.
      */
-    private static final int STOP_AT_LEVEL_0_TABLES = 36;
+    private static final int LEVEL_0_STOP_FILES = 36;
 
-    private static final long STOP_AT_BYTES_TO_COMPACT = 256 * GIB;
+    private static final long MAX_PENDING_COMPACTION_BYTES = 256 * GIB;
 
     /**
-     * Tables are compacted soon where half of 10,000 records in a row are marks of deleted ones.
+     * Schedules an SST file for compaction if half of any 10,000 consecutive entries are
+     * tombstones.
      */
-    private static final String COMPACT_DELETED =
+    private static final String COMPACT_ON_DELETION =
             "{id=CompactOnDeletionCollector;window_size=10000;deletion_trigger=5000}";
 
     static {
@@ -89,40 +93,40 @@ public final class RocksOptionsFactory implements AutoCloseable {
     }
 
     private static Cache blockCache(long bytes) {
-        long shards = Math.max(1, bytes / LEAST_SHARD_BYTES);
-        int bits = Math.min(MOST_SHARD_BITS, 63 - Long.numberOfLeadingZeros(shards));
-        return new LRUCache(bytes, bits, false, HIGH_PRIORITY_PART);
+        long shards = Math.max(1, bytes / MIN_SHARD_BYTES);
+        int bits = Math.min(MAX_SHARD_BITS, 63 - Long.numberOfLeadingZeros(shards));
+        return new LRUCache(bytes, bits, false, HIGH_PRIORITY_RATIO);
     }
 
     DBOptions database() {
         return database;
     }
 
-    /** Those of each column family: RocksDB copies them. */
+    /** Returns the options for every column family. RocksDB copies them. */
     ColumnFamilyOptions family() {
         return family;
     }
 
     private static DBOptions databaseOptions(StorageOptions options) {
         Properties withoutSetter = new Properties();
-        // A log that is missing or cut short, though a later one exists, stops the store.
+        // Fail to open if a WAL file other than the newest is missing or truncated.
         withoutSetter.setProperty("track_and_verify_wals_in_manifest", "true");
         return DBOptions.getDBOptionsFromProps(withoutSetter)
                 .setCreateIfMissing(true)
                 .setParanoidChecks(true)
-                // Replicated records are written without a log. Only if all column families reach
-                // the disk together does the applied index found after a crash fit the records.
+                // Replicated data is written without the WAL. After a crash, the applied index
+                // matches the data only if all column families are flushed atomically.
                 .setAtomicFlush(true)
-                .setAllowConcurrentMemtableWrite(PROCESSORS > FEW_PROCESSORS)
-                // An unfinished last record is what a power loss leaves: it was never acknowledged.
-                // Anything else stops the store. The default (point in time) would drop whatever
-                // follows a flipped byte, without a word.
+                .setAllowConcurrentMemtableWrite(PROCESSORS > MAX_CORES_FOR_SERIAL_INSERTS)
+                // Tolerate only a torn last record, which a power loss can leave and which was
+                // never acknowledged. The default, point-in-time recovery, silently drops
+                // everything after a corrupt byte.
                 .setWalRecoveryMode(WALRecoveryMode.TolerateCorruptedTailRecords)
-                // A recycled log ends in an old log's records, which hides its real end.
+                // A recycled WAL file ends with stale records, which hide its real end.
                 .setRecycleLogFileNum(0)
                 .setMaxTotalWalSize(4 * options.writeBufferBytes())
                 .setMaxBackgroundJobs(BACKGROUND_JOBS)
-                .setMaxSubcompactions(COMPACTING_THREADS)
+                .setMaxSubcompactions(MAX_SUBCOMPACTIONS)
                 .setBytesPerSync(MIB)
                 .setMaxLogFileSize(MIB)
                 .setKeepLogFileNum(2)
@@ -131,21 +135,21 @@ public final class RocksOptionsFactory implements AutoCloseable {
 
     private ColumnFamilyOptions familyOptions(StorageOptions options) {
         Properties withoutSetter = new Properties();
-        // Records come many at a time in the order of their keys: the place of each is sought from
-        // that of the one before, whatever they begin with, which takes a third less time.
+        // Drains insert sorted keys. Using the previous insert position as a hint, for any prefix,
+        // saves a third of the time.
         withoutSetter.setProperty("memtable_insert_with_hint_prefix_extractor", "capped:0");
         withoutSetter.setProperty(
-                "memtable_op_scan_flush_trigger", String.valueOf(MOST_PASSED_IN_MEMORY));
+                "memtable_op_scan_flush_trigger", String.valueOf(SCAN_FLUSH_TRIGGER));
         withoutSetter.setProperty(
                 "memtable_max_range_deletions", String.valueOf(MAX_MEMTABLE_RANGE_TOMBSTONES));
-        withoutSetter.setProperty("table_properties_collectors", COMPACT_DELETED);
+        withoutSetter.setProperty("table_properties_collectors", COMPACT_ON_DELETION);
         return ColumnFamilyOptions.getColumnFamilyOptionsFromProps(withoutSetter)
                 .setWriteBufferSize(options.writeBufferBytes())
-                .setMaxWriteBufferNumber(3) // with 4 it would slow writes down as well
-                .setLevel0SlowdownWritesTrigger(STOP_AT_LEVEL_0_TABLES)
-                .setLevel0StopWritesTrigger(STOP_AT_LEVEL_0_TABLES)
-                .setSoftPendingCompactionBytesLimit(STOP_AT_BYTES_TO_COMPACT)
-                .setHardPendingCompactionBytesLimit(STOP_AT_BYTES_TO_COMPACT)
+                .setMaxWriteBufferNumber(3) // 4 would enable write slowdowns
+                .setLevel0SlowdownWritesTrigger(LEVEL_0_STOP_FILES)
+                .setLevel0StopWritesTrigger(LEVEL_0_STOP_FILES)
+                .setSoftPendingCompactionBytesLimit(MAX_PENDING_COMPACTION_BYTES)
+                .setHardPendingCompactionBytesLimit(MAX_PENDING_COMPACTION_BYTES)
                 .setCompressionType(CompressionType.LZ4_COMPRESSION)
                 .setTableFormatConfig(
                         new BlockBasedTableConfig()

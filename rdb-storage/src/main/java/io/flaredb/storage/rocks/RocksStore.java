@@ -47,30 +47,32 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * An open RocksDB with its column families. Owns all native memory that goes with it.
+ * An open RocksDB instance with its column families. Owns all associated native memory.
  *
- * <p>Thread-safe, except that nothing may run while it is closed, or afterwards: RocksDB would
- * touch freed memory. {@link RocksHandle} sees to that.
+ * <p>Thread-safe, except that no method may run during or after {@link #close}, because RocksDB
+ * would access freed memory. {@link RocksHandle} enforces this.
  */
 public final class RocksStore implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RocksStore.class);
 
-    private final Path folder;
+    private final Path directory;
     private final AtomicBoolean abandoned = new AtomicBoolean();
-    private final RocksOptionsFactory tuning;
+    private final RocksOptionsFactory rocksOptions;
     private final RocksDB rocks;
     private final GroupSync<RocksDBException> sync;
-    private final WriteStallRetry patience;
+    private final WriteStallRetry stallRetry;
     private final RowCache cache;
-    private final WriteBuffer pending;
+    private final WriteBuffer buffered;
     private final Map<ColumnFamily, ColumnFamilyHandle> handles = new EnumMap<>(ColumnFamily.class);
     private final ReadOptions readLatest = new ReadOptions();
-    private final WriteOptions syncedOrStalled =
-            new WriteOptions().setSync(true).setNoSlowdown(true);
-    private final WriteOptions loggedOrStalled = new WriteOptions().setNoSlowdown(true);
+    private final WriteOptions syncedWrite = new WriteOptions().setSync(true).setNoSlowdown(true);
+    private final WriteOptions unsyncedWrite = new WriteOptions().setNoSlowdown(true);
 
-    /** Nor may these wait inside RocksDB: its recovery from a full disk would wait for them. */
-    private final WriteOptions unlogged =
+    /**
+     * These writes must not block inside RocksDB either, or its disk-full recovery would wait for
+     * them.
+     */
+    private final WriteOptions noWalWrite =
             new WriteOptions().setDisableWAL(true).setNoSlowdown(true);
 
     private final ReadOptions readFlushed = new ReadOptions().setReadTier(ReadTier.PERSISTED_TIER);
@@ -78,38 +80,38 @@ public final class RocksStore implements AutoCloseable {
             new FlushOptions().setWaitForFlush(true).setAllowWriteStall(true);
 
     private RocksStore(
-            Path folder,
+            Path directory,
             DiskSpaceMonitor space,
-            RocksOptionsFactory tuning,
+            RocksOptionsFactory rocksOptions,
             RocksDB rocks,
             RowCache cache,
-            long pendingBytes) {
-        this.folder = folder;
-        this.tuning = tuning;
+            long drainThresholdBytes) {
+        this.directory = directory;
+        this.rocksOptions = rocksOptions;
         this.rocks = rocks;
         this.sync = new GroupSync<>(rocks::syncWal, RocksStore::syncFailure);
-        this.patience =
+        this.stallRetry =
                 new WriteStallRetry(
                         () -> property(WriteStallRetry.BACKGROUND_ERRORS),
                         () -> space.problem() == null,
                         System::nanoTime);
         this.cache = cache;
-        this.pending = new WriteBuffer(this::writeSettled, pendingBytes);
+        this.buffered = new WriteBuffer(this::writeDrained, drainThresholdBytes);
     }
 
     /**
-     * Opens the column families that are there; creates a database with only RAW if none is.
+     * Opens the existing column families, or creates a database with only {@link ColumnFamily#RAW}.
      *
-     * @param cache is kept as the records are; not closed with the database
+     * @param cache kept coherent with the database, but not closed with it
      */
-    public static RocksStore open(DataDirectory folder, StorageOptions options, RowCache cache) {
-        return open(folder, options, cache, RocksDB::open);
+    public static RocksStore open(DataDirectory directory, StorageOptions options, RowCache cache) {
+        return open(directory, options, cache, RocksDB::open);
     }
 
-    /** The same without writing a byte: what writes would change stays in memory. */
+    /** Opens the database like {@link #open}, but without modifying any file. */
     public static RocksStore openReadOnly(
-            DataDirectory folder, StorageOptions options, RowCache cache) {
-        return open(folder, options, cache, RocksDB::openReadOnly);
+            DataDirectory directory, StorageOptions options, RowCache cache) {
+        return open(directory, options, cache, RocksDB::openReadOnly);
     }
 
     private interface Opener {
@@ -122,43 +124,44 @@ public final class RocksStore implements AutoCloseable {
     }
 
     private static RocksStore open(
-            DataDirectory folder, StorageOptions options, RowCache cache, Opener opener) {
-        List<ColumnFamily> present = presentFamilies(folder);
-        RocksOptionsFactory tuning = new RocksOptionsFactory(options);
+            DataDirectory directory, StorageOptions options, RowCache cache, Opener opener) {
+        List<ColumnFamily> present = presentFamilies(directory);
+        RocksOptionsFactory rocksOptions = new RocksOptionsFactory(options);
         try {
             List<ColumnFamilyDescriptor> descriptors = new ArrayList<>();
             for (ColumnFamily family : present) {
-                descriptors.add(new ColumnFamilyDescriptor(family.nameBytes(), tuning.family()));
+                descriptors.add(
+                        new ColumnFamilyDescriptor(family.nameBytes(), rocksOptions.family()));
             }
             List<ColumnFamilyHandle> handles = new ArrayList<>();
             RocksStore database =
                     new RocksStore(
-                            folder.path(),
-                            new DiskSpaceMonitor(folder, options),
-                            tuning,
+                            directory.path(),
+                            new DiskSpaceMonitor(directory, options),
+                            rocksOptions,
                             opener.open(
-                                    tuning.database(),
-                                    folder.path().toString(),
+                                    rocksOptions.database(),
+                                    directory.path().toString(),
                                     descriptors,
                                     handles),
                             cache,
-                            options.pendingBytes(Runtime.getRuntime().maxMemory()));
+                            options.drainThresholdBytes(Runtime.getRuntime().maxMemory()));
             for (int i = 0; i < present.size(); i++) {
                 database.handles.put(present.get(i), handles.get(i));
             }
             return database;
         } catch (RocksDBException e) {
-            tuning.close();
-            throw RocksErrors.onOpen(folder.path(), e);
+            rocksOptions.close();
+            throw RocksErrors.onOpen(directory.path(), e);
         }
     }
 
-    private static List<ColumnFamily> presentFamilies(DataDirectory folder) {
-        if (!RocksDirectory.hasDatabase(folder.path())) {
+    private static List<ColumnFamily> presentFamilies(DataDirectory directory) {
+        if (!RocksDirectory.hasDatabase(directory.path())) {
             return List.of(ColumnFamily.RAW);
         }
-        RocksDirectory.verifyWals(folder.path());
-        return storedFamilies(folder.path());
+        RocksDirectory.verifyWals(directory.path());
+        return storedFamilies(directory.path());
     }
 
     /**
@@ -191,9 +194,9 @@ public final class RocksStore implements AutoCloseable {
             handles.put(
                     family,
                     rocks.createColumnFamily(
-                            new ColumnFamilyDescriptor(family.nameBytes(), tuning.family())));
+                            new ColumnFamilyDescriptor(family.nameBytes(), rocksOptions.family())));
         } catch (RocksDBException e) {
-            throw RocksErrors.onOpen(folder, e);
+            throw RocksErrors.onOpen(directory, e);
         }
     }
 
@@ -205,35 +208,35 @@ public final class RocksStore implements AutoCloseable {
         return handle;
     }
 
-    /** What was written last of a record, if it waits to go to RocksDB. Never waits itself. */
-    public @Nullable Mutation pending(ColumnFamily family, Bytes key) {
-        return pending.find(family, key);
+    /** Returns the key's mutation in the write buffer, or null if there is none. Never blocks. */
+    public @Nullable Mutation buffered(ColumnFamily family, Bytes key) {
+        return buffered.find(family, key);
     }
 
-    /** Changes nothing, but what memory has of these records is quicker to read just afterwards. */
+    /** Loads the buffered and cached entries of these keys into the CPU cache. */
     public void prefetch(ColumnFamily family, List<Bytes> keys) {
-        pending.prefetch(family, keys);
+        buffered.prefetch(family, keys);
         cache.prefetch(family, keys);
     }
 
-    /** The latest committed value; null if there is none. */
+    /** Returns the latest committed value, or null if the key is absent. */
     public byte @Nullable [] get(ColumnFamily family, byte[] key) {
-        Mutation last = pending.find(family, Bytes.wrap(key));
+        Mutation last = buffered.find(family, Bytes.wrap(key));
         return last == null ? get(family, readLatest, key) : last.stored();
     }
 
     /**
-     * The same if no disk has to be asked for it; null: there is none, or it would have to be, or
-     * it is empty.
+     * Returns the latest committed value without reading from disk. A null result is inconclusive:
+     * the key may be absent, on disk only, or have an empty value.
      */
     public byte @Nullable [] getFromMemory(ColumnFamily family, byte[] key) {
-        Mutation last = pending.find(family, Bytes.wrap(key));
+        Mutation last = buffered.find(family, Bytes.wrap(key));
         if (last != null) {
             return last.stored();
         }
         Holder<byte[]> value = new Holder<>();
-        // Its own verdict is not heeded: it calls damaged keys absent. Nor is an empty value: it
-        // makes one up where a table's index is not in memory (facebook/rocksdb issue 12921).
+        // Trust only a non-empty value. keyMayExist reports corrupt keys as absent, and returns a
+        // spurious empty value if an SST index is not cached (facebook/rocksdb issue 12921).
         if (!rocks.keyMayExist(handle(family), key, value)) {
             return null;
         }
@@ -241,21 +244,27 @@ public final class RocksStore implements AutoCloseable {
         return found == null || found.length == 0 ? null : found;
     }
 
-    /** What the options say: a {@link #snapshot}, or what is on disk. */
-    public byte @Nullable [] get(ColumnFamily family, ReadOptions how, byte[] key) {
+    /**
+     * Reads from RocksDB with the given options, such as a {@link #snapshot}. Bypasses the write
+     * buffer.
+     */
+    public byte @Nullable [] get(ColumnFamily family, ReadOptions options, byte[] key) {
         try {
-            return rocks.get(handle(family), how, key);
+            return rocks.get(handle(family), options, key);
         } catch (RocksDBException e) {
-            throw RocksErrors.onRead(folder, e);
+            throw RocksErrors.onRead(directory, e);
         }
     }
 
-    /** An iterator over one snapshot, taken now if the options have none; the caller closes it. */
-    public RocksIterator iterator(ColumnFamily family, ReadOptions how) {
-        if (how.snapshot() == null) {
-            settleForReading();
+    /**
+     * Returns an iterator over the options' snapshot, or over the current state if they have none.
+     * The caller must close it.
+     */
+    public RocksIterator iterator(ColumnFamily family, ReadOptions options) {
+        if (options.snapshot() == null) {
+            drainBeforeRead();
         }
-        return rocks.newIterator(handle(family), how);
+        return rocks.newIterator(handle(family), options);
     }
 
     /** Opens a cursor that sees every write committed so far. The caller must close it. */
@@ -263,26 +272,28 @@ public final class RocksStore implements AutoCloseable {
         return new RangeCursor(this, family, range, readLatest, reverse);
     }
 
-    private void settleForReading() {
+    private void drainBeforeRead() {
         try {
-            pending.drain();
+            buffered.drain();
         } catch (RocksDBException e) {
-            throw RocksErrors.onRead(folder, e);
+            throw RocksErrors.onRead(directory, e);
         }
     }
 
     /**
-     * @throws StorageException if the iterator stopped because of an error, not of its range's end
+     * Checks why an iterator became invalid.
+     *
+     * @throws StorageException if it stopped because of an error
      */
     public void checkEnd(RocksIterator iterator) {
         try {
             iterator.status();
         } catch (RocksDBException e) {
-            throw RocksErrors.onRead(folder, e);
+            throw RocksErrors.onRead(directory, e);
         }
     }
 
-    /** Whether no column family has a record. */
+    /** Returns whether all column families are empty. */
     public boolean isEmpty() {
         for (ColumnFamily family : handles.keySet()) {
             try (RocksIterator iterator = iterator(family, readLatest)) {
@@ -297,7 +308,7 @@ public final class RocksStore implements AutoCloseable {
     }
 
     public Snapshot snapshot() {
-        settleForReading();
+        drainBeforeRead();
         return rocks.getSnapshot();
     }
 
@@ -306,16 +317,15 @@ public final class RocksStore implements AutoCloseable {
     }
 
     /**
-     * Writes all of {@code batch} or nothing. Durable when it returns.
+     * Writes the batch atomically, durably on return. Waits during a write stall; see {@link
+     * WriteStallRetry}.
      *
-     * <p>While flushing or compacting doesn't keep up, it waits, see {@link WriteStallRetry}.
-     *
-     * @throws RocksDBException with {@link RocksErrors#isStall} if it waited in vain and has
-     *     written nothing
+     * @throws RocksDBException if the write failed. If {@link RocksErrors#isStall} is true, the
+     *     stall timed out and nothing was written
      */
     public void write(WriteBatch batch) throws RocksDBException {
-        pending.drain();
-        patience.insist(() -> rocks.write(syncedOrStalled, batch));
+        buffered.drain();
+        stallRetry.retry(() -> rocks.write(syncedWrite, batch));
     }
 
     /** Writes a write set atomically and durably, like {@link #write(WriteBatch)}. */
@@ -324,12 +334,13 @@ public final class RocksStore implements AutoCloseable {
     }
 
     /**
-     * As {@link #write(WriteBatch)}, but others read it before it is durable, and writes to memory
-     * do not wait for the disk meanwhile: RocksDB lets no write begin while one syncs. Not for
-     * records that are written without a log as well: those may reach RocksDB later.
+     * Writes like {@link #write(WriteBatch)}, but syncs the WAL separately, because a synced write
+     * blocks all other RocksDB writes. Readers can see the batch before it is durable. Do not use
+     * this method for keys that are also written without the WAL, because a buffered write could
+     * overwrite them later.
      */
     public void writeThenSync(WriteBatch batch) throws RocksDBException {
-        patience.insist(() -> rocks.write(loggedOrStalled, batch));
+        stallRetry.retry(() -> rocks.write(unsyncedWrite, batch));
         sync.await();
     }
 
@@ -337,10 +348,10 @@ public final class RocksStore implements AutoCloseable {
      * Writes a write set atomically, without the WAL. A crash loses it unless it has been flushed.
      * Waits during a write stall, without a time limit unless a flush or compaction fails.
      */
-    public void writeUnlogged(WriteSet writes) throws RocksDBException {
+    public void writeWithoutWal(WriteSet writes) throws RocksDBException {
         WritePlan plan = plan(writes);
         if (plan.tombstones().isEmpty()) {
-            pending.add(plan.mutations());
+            buffered.add(plan.mutations());
         } else {
             writeThrough(plan, this::writeToMemory);
         }
@@ -351,7 +362,7 @@ public final class RocksStore implements AutoCloseable {
             return new WritePlan(List.of(), writes.mutations());
         }
         // A buffered put would escape the deletion and reach RocksDB after it.
-        pending.drain();
+        buffered.drain();
         Snapshot snapshot = rocks.getSnapshot();
         try {
             return WritePlan.of(writes, this, snapshot);
@@ -360,31 +371,34 @@ public final class RocksStore implements AutoCloseable {
         }
     }
 
-    private interface Writing {
-        void of(WriteBatch batch) throws RocksDBException;
+    private interface BatchWriter {
+        void write(WriteBatch batch) throws RocksDBException;
     }
 
     /** Writes directly to RocksDB, bypassing the write buffer, and keeps the row cache coherent. */
-    private void writeThrough(WritePlan plan, Writing writing) throws RocksDBException {
+    private void writeThrough(WritePlan plan, BatchWriter writer) throws RocksDBException {
         try (WriteBatch batch = new WriteBatch()) {
             plan.addTo(batch, this);
             if (plan.invalidatesRowCache()) {
-                cache.emptyAround(() -> writing.of(batch));
+                cache.clearAround(() -> writer.write(batch));
                 return;
             }
             boolean done = false;
-            cache.shut(plan.mutations());
+            cache.block(plan.mutations());
             try {
-                writing.of(batch);
+                writer.write(batch);
                 done = true;
             } finally {
-                cache.open(plan.mutations(), done);
+                cache.unblock(plan.mutations(), done);
             }
         }
     }
 
-    /** Until it returns, reads find these records pending and do not ask the cache. */
-    private void writeSettled(SortedRun inOrder) throws RocksDBException {
+    /**
+     * Writes drained entries. Until this method returns, reads find them in the write buffer and
+     * skip the row cache.
+     */
+    private void writeDrained(SortedRun inOrder) throws RocksDBException {
         Map<ColumnFamily, Integer> ids = new EnumMap<>(ColumnFamily.class);
         handles.forEach((family, handle) -> ids.put(family, handle.getID()));
         try (WriteBatch batch = new WriteBatch(inOrder.asBatch(ids))) {
@@ -394,55 +408,59 @@ public final class RocksStore implements AutoCloseable {
     }
 
     private void writeToMemory(WriteBatch batch) throws RocksDBException {
-        patience.insistOnMemory(() -> patience.outlastFullDisk(() -> rocks.write(unlogged, batch)));
+        stallRetry.retryMemtableWrite(
+                () -> stallRetry.retryAfterDiskFull(() -> rocks.write(noWalWrite, batch)));
     }
 
-    /** What a crash right now would leave, as far as records written without a log go. */
+    /** Returns the value that would survive a crash now, for a key written without the WAL. */
     public byte @Nullable [] getFlushed(ColumnFamily family, byte[] key) {
         return get(family, readFlushed, key);
     }
 
-    /** Brings all that was written to disk: every column family or none. */
+    /** Drains the write buffer and flushes all column families atomically. */
     public void flush() throws RocksDBException {
-        pending.drain();
-        patience.outlastFullDisk(() -> rocks.flush(flushNow, List.copyOf(handles.values())));
+        buffered.drain();
+        stallRetry.retryAfterDiskFull(() -> rocks.flush(flushNow, List.copyOf(handles.values())));
     }
 
     /**
-     * Makes room where a range was deleted. Else many tables that come there lie above the deletion
-     * on level 0, where 36 of them stop all writes until they are compacted. Takes as long as
-     * reading what was deleted; that it fails only costs the time later.
+     * Compacts a deleted range. Otherwise, SST files ingested into that range would land on level
+     * 0, above the deletion, where 36 files cause a write stall. Blocks while the deleted data is
+     * read. A failure is only logged, because it affects only performance.
      */
     public void compact(ColumnFamily family, KeyRange range) {
-        try (CompactRangeOptions besideOthers =
+        try (CompactRangeOptions nonExclusive =
                 new CompactRangeOptions().setExclusiveManualCompaction(false)) {
-            pending.drain(); // it may hold the deletions
+            buffered.drain(); // it may hold the deletions
             rocks.compactRange(
                     handle(family),
                     range.startInclusive().unsafeArray(),
                     KeyRangeSet.endOf(range).unsafeArray(),
-                    besideOthers);
+                    nonExclusive);
         } catch (RocksDBException e) {
-            LOG.info("what was deleted of a region is not compacted: {}", e.getMessage());
+            LOG.info("could not compact the deleted range of a region: {}", e.getMessage());
         }
     }
 
-    /** Takes over tables made by a table writer; their records hide older ones of the same keys. */
+    /**
+     * Moves SST files into the database. Their entries overwrite existing entries with the same
+     * keys.
+     */
     public void ingest(ColumnFamily family, List<String> files) throws RocksDBException {
-        pending.drain();
+        buffered.drain();
         try (IngestExternalFileOptions options =
                 new IngestExternalFileOptions().setMoveFiles(true)) {
             rocks.ingestExternalFile(handle(family), files, options);
         }
     }
 
-    /** The options a table must be written with to be ingested. */
-    public Options tableOptions() {
-        return new Options(tuning.database(), tuning.family());
+    /** Returns the options for writing SST files that this store can ingest. */
+    public Options sstOptions() {
+        return new Options(rocksOptions.database(), rocksOptions.family());
     }
 
     public long[] approximateSizesBytes(ColumnFamily family, List<Range> ranges) {
-        settleForReading();
+        drainBeforeRead();
         return rocks.getApproximateSizes(
                 handle(family),
                 ranges,
@@ -450,7 +468,7 @@ public final class RocksStore implements AutoCloseable {
                 SizeApproximationFlag.INCLUDE_MEMTABLES);
     }
 
-    /** The sum over all column families of one of RocksDB's own numbers. */
+    /** Returns the sum of a numeric RocksDB property over all column families. */
     public long property(String name) {
         try {
             long sum = 0;
@@ -459,32 +477,32 @@ public final class RocksStore implements AutoCloseable {
             }
             return sum;
         } catch (RocksDBException e) {
-            throw RocksErrors.onRead(folder, e);
+            throw RocksErrors.onRead(directory, e);
         }
     }
 
     /**
-     * To be called where another folder has come to this one's path, instead of {@link #close}:
-     * RocksDB deletes no file any more, and begins none once what is running is done. Its memory is
-     * not given back. Repeating it does nothing.
+     * Stops RocksDB from deleting files, and from creating files once its running jobs finish. Call
+     * it instead of {@link #close} if the data directory has been replaced. The native memory is
+     * not freed. Idempotent.
      */
     public void abandon() {
         if (abandoned.compareAndSet(false, true)) {
-            RocksDirectory.abandon(rocks, folder);
+            RocksDirectory.abandon(rocks, directory);
         }
     }
 
     @Override
     public void close() {
-        pending.close();
+        buffered.close();
         handles.values().forEach(ColumnFamilyHandle::close);
         rocks.close();
         readLatest.close();
-        syncedOrStalled.close();
-        loggedOrStalled.close();
-        unlogged.close();
+        syncedWrite.close();
+        unsyncedWrite.close();
+        noWalWrite.close();
         readFlushed.close();
         flushNow.close();
-        tuning.close();
+        rocksOptions.close();
     }
 }

@@ -8,47 +8,50 @@ import java.util.function.LongSupplier;
 import org.rocksdb.RocksDBException;
 
 /**
- * Tries a write again while RocksDB turns it away because flushing or compacting does not keep up.
+ * Retries a write that RocksDB rejects because of a write stall.
  *
- * <p>Without limit as long as neither fails: what is behind catches up, and to give up would end
- * the store, with it all others that have the same load. If one fails meanwhile, or has and the
- * disk is full, for {@link #AFTER_FAILURE_NANOS} at most; there RocksDB's own waiting, which knows
- * no limit, would go on until there is space again.
+ * <p>There is no time limit while flushes and compactions succeed. The stall will end, and failing
+ * the write would stop this store and every other store under the same load. The retries time out
+ * after {@link #STALL_TIMEOUT_NANOS} if a background job fails during the stall, or if one failed
+ * earlier and the disk is full. RocksDB's own waiting has no timeout and would block until space is
+ * freed.
  *
- * <p>A full disk is also waited out once it is full no more, by what needs no log: after a flush or
- * compaction that found it full, RocksDB refuses all until it looks again, every five seconds.
+ * <p>Flushes and writes without the WAL are also retried after a full disk has regained space,
+ * because RocksDB rejects them until its next disk check, which runs every five seconds.
  *
  * <p>Thread-safe.
  */
 public final class WriteStallRetry {
-    static final long AFTER_FAILURE_NANOS = TimeUnit.SECONDS.toNanos(10);
+    static final long STALL_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
 
-    /** The same for who has more patience. */
-    private static final long AFTER_FAILURES_NANOS = TimeUnit.SECONDS.toNanos(60);
+    /** The longer timeout of {@link #retryMemtableWrite}. */
+    private static final long MEMTABLE_STALL_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(60);
 
-    /** The number of flushes and compactions that have failed, as RocksDB calls it. */
+    /** The RocksDB property that counts failed flushes and compactions. */
     public static final String BACKGROUND_ERRORS = "rocksdb.background-errors";
 
-    private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final long STALL_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
-    /** Until a look at the disk is not an old one. */
-    private static final long LOOK_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+    /** Long enough for the cached free-space measurement to expire. */
+    private static final long SPACE_CHECK_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
-    /** Each flush that is refused keeps RocksDB's thread, which has to recover, for a second. */
-    private static final long FLUSH_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(2);
+    /** Each rejected flush occupies RocksDB's recovery thread for one second. */
+    private static final long FLUSH_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(2);
 
     private final LongSupplier backgroundErrors;
     private final BooleanSupplier hasSpace;
     private final LongSupplier nanoClock;
 
-    /** A write that RocksDB must not let wait. */
+    /** A write that fails instead of blocking inside RocksDB. */
     public interface Attempt {
         void run() throws RocksDBException;
     }
 
     /**
-     * @param backgroundErrors {@link #BACKGROUND_ERRORS} since the database was opened
-     * @param hasSpace whether the disk has some to spare
+     * Creates a retry policy.
+     *
+     * @param backgroundErrors the value of {@link #BACKGROUND_ERRORS} since the database was opened
+     * @param hasSpace whether the disk has enough free space
      */
     public WriteStallRetry(
             LongSupplier backgroundErrors, BooleanSupplier hasSpace, LongSupplier nanoClock) {
@@ -58,84 +61,86 @@ public final class WriteStallRetry {
     }
 
     /**
-     * @throws RocksDBException with {@link RocksErrors#isStall} if it waited in vain and has
-     *     written nothing
+     * Runs the write, retrying it during a write stall.
+     *
+     * @throws RocksDBException if the write failed. If {@link RocksErrors#isStall} is true, the
+     *     stall timed out and nothing was written
      */
-    public void insist(Attempt attempt) throws RocksDBException {
-        insist(attempt, AFTER_FAILURE_NANOS);
+    public void retry(Attempt attempt) throws RocksDBException {
+        retry(attempt, STALL_TIMEOUT_NANOS);
     }
 
-    private void insist(Attempt attempt, long failingNanos) throws RocksDBException {
-        // That number never falls, though all be well again.
+    private void retry(Attempt attempt, long timeoutNanos) throws RocksDBException {
+        // The counter never decreases, even after RocksDB recovers.
         long errorsBefore = backgroundErrors.getAsLong();
         repeat(
                 attempt,
-                (failure, sinceNanos) ->
-                        waitForRoom(failure, sinceNanos, errorsBefore, failingNanos));
+                (failure, elapsedNanos) ->
+                        waitForStall(failure, elapsedNanos, errorsBefore, timeoutNanos));
     }
 
     /**
-     * The same for what is written to memory only, which nobody can take back: more patient with
-     * flushes and compactions that fail, as long as the disk has space.
+     * Retries a write without the WAL. Such a write is already applied and cannot be rolled back,
+     * so it tolerates failing background jobs for longer while the disk has space.
      */
-    void insistOnMemory(Attempt attempt) throws RocksDBException {
-        insist(attempt, AFTER_FAILURES_NANOS);
+    void retryMemtableWrite(Attempt attempt) throws RocksDBException {
+        retry(attempt, MEMTABLE_STALL_TIMEOUT_NANOS);
     }
 
     /**
-     * Repeats a flush, or a write to memory only, while it fails because the disk was full and is
-     * no more; for {@link #AFTER_FAILURE_NANOS} at most.
+     * Retries a flush or a write without the WAL while it fails with a disk-full error although the
+     * disk has space again, for at most {@link #STALL_TIMEOUT_NANOS}.
      *
-     * @throws RocksDBException if it failed for another reason, or the disk is full
+     * @throws RocksDBException if it failed for another reason or the disk is still full
      */
-    void outlastFullDisk(Attempt attempt) throws RocksDBException {
+    void retryAfterDiskFull(Attempt attempt) throws RocksDBException {
         repeat(attempt, this::waitForSpace);
     }
 
-    /** Waits before the next attempt; false: there is to be none. */
-    private interface Waiting {
-        boolean after(RocksDBException failure, long sinceNanos);
+    /** Waits before the next attempt, or returns false to stop retrying. */
+    private interface Backoff {
+        boolean await(RocksDBException failure, long elapsedNanos);
     }
 
-    private void repeat(Attempt attempt, Waiting waiting) throws RocksDBException {
+    private void repeat(Attempt attempt, Backoff backoff) throws RocksDBException {
         long startNanos = nanoClock.getAsLong();
         while (true) {
             try {
                 attempt.run();
                 return;
             } catch (RocksDBException e) {
-                if (!waiting.after(e, nanoClock.getAsLong() - startNanos)) {
+                if (!backoff.await(e, nanoClock.getAsLong() - startNanos)) {
                     throw e;
                 }
             }
         }
     }
 
-    private boolean waitForRoom(
-            RocksDBException failure, long sinceNanos, long errorsBefore, long failingNanos) {
+    private boolean waitForStall(
+            RocksDBException failure, long elapsedNanos, long errorsBefore, long timeoutNanos) {
         if (!RocksErrors.isStall(failure)) {
             return false;
         }
-        if (sinceNanos > AFTER_FAILURE_NANOS) {
+        if (elapsedNanos > STALL_TIMEOUT_NANOS) {
             long errors = backgroundErrors.getAsLong();
-            boolean failsStill = errors > errorsBefore && sinceNanos > failingNanos;
-            if (failsStill || (errors > 0 && !hasSpace.getAsBoolean())) {
+            boolean stillFailing = errors > errorsBefore && elapsedNanos > timeoutNanos;
+            if (stillFailing || (errors > 0 && !hasSpace.getAsBoolean())) {
                 return false;
             }
         }
-        LockSupport.parkNanos(PAUSE_NANOS);
+        LockSupport.parkNanos(STALL_BACKOFF_NANOS);
         return true;
     }
 
-    private boolean waitForSpace(RocksDBException failure, long sinceNanos) {
-        if (!RocksErrors.isDiskFull(failure) || sinceNanos > AFTER_FAILURE_NANOS) {
+    private boolean waitForSpace(RocksDBException failure, long elapsedNanos) {
+        if (!RocksErrors.isDiskFull(failure) || elapsedNanos > STALL_TIMEOUT_NANOS) {
             return false;
         }
-        LockSupport.parkNanos(LOOK_PAUSE_NANOS);
+        LockSupport.parkNanos(SPACE_CHECK_DELAY_NANOS);
         if (!hasSpace.getAsBoolean()) {
             return false;
         }
-        LockSupport.parkNanos(FLUSH_PAUSE_NANOS);
+        LockSupport.parkNanos(FLUSH_BACKOFF_NANOS);
         return true;
     }
 }

@@ -61,7 +61,7 @@ public record SstExporter(
         byte[] key = new StateKey(region, StateKey.Kind.INSTALLING).encode();
         if (store.get(ColumnFamily.RAFT_STATE, options, key) != null) {
             throw new IllegalStateException(
-                    "the records of region " + region + " are being replaced or removed");
+                    "the data of region " + region + " is being replaced or deleted");
         }
     }
 
@@ -83,7 +83,7 @@ public record SstExporter(
     private boolean writeFile(RocksStore store, RangeCursor cursor, Path file)
             throws RocksDBException {
         try (EnvOptions env = new EnvOptions();
-                Options options = store.tableOptions();
+                Options options = store.sstOptions();
                 SstFileWriter writer = new SstFileWriter(env, options)) {
             writer.open(file.toString());
             int entries = 0;

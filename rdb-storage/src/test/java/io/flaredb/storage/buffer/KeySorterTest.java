@@ -22,7 +22,7 @@ class KeySorterTest {
     private final Random random = new Random(seed);
 
     @Test
-    void sortsKeysOfAllKinds() {
+    void sortsRandomKeys() {
         for (int round = 0; round < 2_000; round++) {
             int length = 1 + random.nextInt(20);
             int letters = 1 + random.nextInt(256);
@@ -38,14 +38,14 @@ class KeySorterTest {
         }
     }
 
-    /** No word tells these apart. */
+    /** Zero padding gives all these keys the same sort word. */
     @Test
-    void sortsKeysThatDifferInTheirZerosOnly() {
+    void sortsKeysThatDifferOnlyInTrailingZeros() {
         assertSorts(IntStream.range(0, 200).mapToObj(i -> Bytes.wrap(new byte[i])).toList());
     }
 
     @Test
-    void sortsKeysThatBeginWithEachOther() {
+    void sortsKeysThatArePrefixesOfEachOther() {
         List<Bytes> keys = new ArrayList<>();
         for (int i = 1; i < 4_000; i++) {
             byte[] key = new byte[i];
@@ -69,13 +69,13 @@ class KeySorterTest {
     private void assertSorts(Collection<Bytes> keys) {
         List<Bytes> shuffled = new ArrayList<>(keys);
         Collections.shuffle(shuffled, random);
-        EntryArena records = new EntryArena();
-        int[] places =
+        EntryArena arena = new EntryArena();
+        int[] addresses =
                 shuffled.stream()
                         .map(key -> new Mutation(ColumnFamily.RAW, key, null))
-                        .mapToInt(change -> records.append(change, EntryArena.NONE))
+                        .mapToInt(change -> arena.append(change, EntryArena.NONE))
                         .toArray();
-        assertThat(new SortedRun(records, places))
+        assertThat(new SortedRun(arena, addresses))
                 .as("seed %d", seed)
                 .extracting(Mutation::key)
                 .containsExactlyElementsOf(new TreeSet<>(keys));

@@ -26,7 +26,7 @@ class WriteBatchEncoderTest {
     @TempDir Path dir;
 
     @Test
-    void areThoseOfTheBatchThatRocksDbMakes() throws RocksDBException {
+    void matchesRocksDbWriteBatchEncoding() throws RocksDBException {
         long seed = System.nanoTime();
         System.out.println("seed " + seed);
         List<Mutation> changes = changes(new Random(seed));
@@ -48,12 +48,12 @@ class WriteBatchEncoderTest {
             }
             Map<ColumnFamily, Integer> ids =
                     Map.of(ColumnFamily.RAW, 0, ColumnFamily.CAS, other.getID());
-            EntryArena records = new EntryArena();
-            int[] places =
+            EntryArena arena = new EntryArena();
+            int[] addresses =
                     changes.stream()
-                            .mapToInt(change -> records.append(change, EntryArena.NONE))
+                            .mapToInt(change -> arena.append(change, EntryArena.NONE))
                             .toArray();
-            assertThat(WriteBatchEncoder.of(records, places, places, ids))
+            assertThat(WriteBatchEncoder.of(arena, addresses, addresses, ids))
                     .as("seed %d", seed)
                     .isEqualTo(batch.data());
         }

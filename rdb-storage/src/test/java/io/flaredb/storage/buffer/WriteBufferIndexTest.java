@@ -17,12 +17,12 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 class WriteBufferIndexTest {
-    /** Around what is copied, and what an array of records holds. */
+    /** Sizes around the inline value limit, and one above the chunk size. */
     private static final int[] VALUE_SIZES = {0, 1, 128, 1_023, 1_024, 1_025, 70_000};
 
     private final WriteBufferIndex table = new WriteBufferIndex(0);
 
-    /** A change that can be compared. */
+    /** A mutation with value equality. */
     private record Seen(ColumnFamily family, Bytes key, @Nullable Bytes value) {
         static @Nullable Seen of(@Nullable Mutation change) {
             if (change == null) {
@@ -35,7 +35,7 @@ class WriteBufferIndexTest {
     }
 
     @Test
-    void holdsWhatAMapWouldHold() {
+    void matchesReferenceMap() {
         long seed = System.nanoTime();
         System.out.println("seed " + seed);
         Random random = new Random(seed);
@@ -49,10 +49,10 @@ class WriteBufferIndexTest {
             table.add(batch);
             batch.forEach(change -> last.put(change, change));
             for (int i = 0; i < 20; i++) {
-                Mutation asked = change(random);
-                table.prefetch(asked.family(), List.of(asked.key(), change(random).key()));
-                assertThat(Seen.of(table.find(asked.family(), asked.key())))
-                        .isEqualTo(Seen.of(last.get(asked)));
+                Mutation probe = change(random);
+                table.prefetch(probe.family(), List.of(probe.key(), change(random).key()));
+                assertThat(Seen.of(table.find(probe.family(), probe.key())))
+                        .isEqualTo(Seen.of(last.get(probe)));
             }
         }
         assertThat(table.inOrder().stream().map(Seen::of))
@@ -74,7 +74,7 @@ class WriteBufferIndexTest {
     }
 
     @Test
-    void tellsKeysApartThatHaveTheSameHash() {
+    void distinguishesKeysWithTheSameHash() {
         Map<Integer, Bytes> byHash = new HashMap<>();
         Bytes one = null;
         Bytes other = Bytes.EMPTY;
@@ -94,7 +94,7 @@ class WriteBufferIndexTest {
     }
 
     @Test
-    void countsTheMemoryOfWhatWasWrittenOver() {
+    void countsMemoryOfOverwrittenEntries() {
         for (int size : VALUE_SIZES) {
             long before = table.bytes();
             table.add(List.of(new Mutation(ColumnFamily.RAW, Bytes.utf8("k"), new byte[size])));

@@ -29,23 +29,23 @@ import org.rocksdb.RocksDBException;
 
 @Timeout(60)
 class WriteBufferTest {
-    private static final long NEVER_ENOUGH = Long.MAX_VALUE / 4;
+    private static final long NO_AUTO_DRAIN = Long.MAX_VALUE / 4;
 
     private final List<List<Mutation>> written = new ArrayList<>();
-    private WriteBuffer pending = new WriteBuffer(inOrder -> written.add(inOrder), NEVER_ENOUGH);
+    private WriteBuffer buffer = new WriteBuffer(inOrder -> written.add(inOrder), NO_AUTO_DRAIN);
 
     @AfterEach
     void close() {
-        pending.close();
+        buffer.close();
     }
 
     @Test
-    void goesOnWhereNoThreadIsToBeHad() throws Exception {
+    void retriesDrainAfterThreadCreationFails() throws Exception {
         AtomicBoolean hasThreads = new AtomicBoolean();
-        CountDownLatch settled = new CountDownLatch(1);
+        CountDownLatch drained = new CountDownLatch(1);
         try (WriteBuffer starved =
                 new WriteBuffer(
-                        inOrder -> settled.countDown(),
+                        inOrder -> drained.countDown(),
                         200,
                         task -> {
                             if (!hasThreads.get()) {
@@ -54,23 +54,24 @@ class WriteBufferTest {
                             return new Thread(task);
                         })) {
             starved.add(List.of(raw("a", "x".repeat(200))));
-            assertThat(settled.getCount()).isEqualTo(1);
+            assertThat(drained.getCount()).isEqualTo(1);
 
             hasThreads.set(true);
             starved.add(List.of(raw("c", "1")));
 
-            assertThat(settled.await(30, TimeUnit.SECONDS)).isTrue();
+            assertThat(drained.await(30, TimeUnit.SECONDS)).isTrue();
         }
     }
 
     @Test
-    void settlesInTheOrderOfKeysAndOnlyWhatWasWrittenLast() throws RocksDBException {
-        pending.add(List.of(raw("b", "1"), raw("a", "1"), raw("c", "1")));
-        pending.add(List.of(raw("\u00e9", "1"), raw("b", "2"), deletion("c")));
+    void drainsLatestWritesInKeyOrder() throws RocksDBException {
+        buffer.add(List.of(raw("b", "1"), raw("a", "1"), raw("c", "1")));
+        buffer.add(List.of(raw("\u00e9", "1"), raw("b", "2"), deletion("c")));
         for (int i = 99; i >= 10; i--) {
-            pending.add(List.of(raw("k" + i, "1"))); // so many that their hashes have another order
+            // enough keys that hash order differs from key order
+            buffer.add(List.of(raw("k" + i, "1")));
         }
-        pending.drain();
+        buffer.drain();
         assertThat(written).hasSize(1);
         assertThat(written.getFirst())
                 .extracting(WriteBufferTest::text)
@@ -80,100 +81,100 @@ class WriteBufferTest {
     }
 
     @Test
-    void ofAKeyThatABatchHasTwiceTheLastCounts() throws RocksDBException {
-        pending.add(List.of(raw("a", "1")));
-        pending.add(List.of(raw("a", "2"), raw("b", "1"), raw("a", "3"), deletion("b")));
+    void lastWriteInABatchWins() throws RocksDBException {
+        buffer.add(List.of(raw("a", "1")));
+        buffer.add(List.of(raw("a", "2"), raw("b", "1"), raw("a", "3"), deletion("b")));
         assertThat(find("a")).isEqualTo("a=3");
         assertThat(find("b")).isEqualTo("b-");
-        pending.drain();
+        buffer.drain();
         assertThat(written.getFirst())
                 .extracting(WriteBufferTest::text)
                 .containsExactly("a=3", "b-");
     }
 
     @Test
-    void findsWhatIsWrittenUntilItIsSettled() throws RocksDBException {
-        pending.add(List.of(raw("a", "1"), deletion("b")));
+    void findsWritesUntilTheyAreDrained() throws RocksDBException {
+        buffer.add(List.of(raw("a", "1"), deletion("b")));
         assertThat(find("a")).isEqualTo("a=1");
         assertThat(find("b")).isEqualTo("b-");
         assertThat(find("c")).isNull();
-        assertThat(pending.find(ColumnFamily.CAS, Bytes.utf8("a"))).isNull();
-        pending.drain();
+        assertThat(buffer.find(ColumnFamily.CAS, Bytes.utf8("a"))).isNull();
+        buffer.drain();
         assertThat(find("a")).isNull();
         assertThat(find("b")).isNull();
     }
 
     @Test
-    void settlesNothingTwice() throws RocksDBException {
-        pending.add(List.of(raw("a", "1")));
-        pending.drain();
-        pending.drain();
+    void drainsEachWriteOnce() throws RocksDBException {
+        buffer.add(List.of(raw("a", "1")));
+        buffer.drain();
+        buffer.drain();
         assertThat(written).hasSize(1);
     }
 
     @Test
-    void goesOnReadingAndRefusesWritesWhereRocksDbTakesNothing() throws RocksDBException {
-        pending =
+    void servesReadsAndRejectsWritesAfterDrainFails() throws RocksDBException {
+        buffer =
                 new WriteBuffer(
                         inOrder -> {
                             throw new RocksDBException("no");
                         },
-                        NEVER_ENOUGH);
-        pending.add(List.of(raw("a", "1")));
-        assertThatThrownBy(pending::drain).hasMessage("no");
+                        NO_AUTO_DRAIN);
+        buffer.add(List.of(raw("a", "1")));
+        assertThatThrownBy(buffer::drain).hasMessage("no");
         assertThat(find("a")).isEqualTo("a=1");
-        assertThatThrownBy(() -> pending.add(List.of(raw("a", "2")))).hasMessage("no");
-        assertThatThrownBy(pending::drain).hasMessage("no");
+        assertThatThrownBy(() -> buffer.add(List.of(raw("a", "2")))).hasMessage("no");
+        assertThatThrownBy(buffer::drain).hasMessage("no");
         assertThat(find("a")).isEqualTo("a=1");
     }
 
     @Test
-    void settlesAgainWhatAnErrorHasCutShort() throws RocksDBException {
-        AtomicBoolean tight = new AtomicBoolean(true);
-        pending =
+    void retriesInterruptedDrain() throws RocksDBException {
+        AtomicBoolean outOfMemory = new AtomicBoolean(true);
+        buffer =
                 new WriteBuffer(
                         inOrder -> {
-                            if (tight.get()) {
+                            if (outOfMemory.get()) {
                                 throw new OutOfMemoryError("thrown by this test");
                             }
                             written.add(inOrder);
                         },
-                        NEVER_ENOUGH);
-        pending.add(List.of(raw("a", "1")));
-        assertThatThrownBy(pending::drain).isInstanceOf(OutOfMemoryError.class);
-        pending.add(List.of(raw("b", "1")));
+                        NO_AUTO_DRAIN);
+        buffer.add(List.of(raw("a", "1")));
+        assertThatThrownBy(buffer::drain).isInstanceOf(OutOfMemoryError.class);
+        buffer.add(List.of(raw("b", "1")));
         assertThat(find("a")).isEqualTo("a=1");
-        tight.set(false);
-        pending.drain();
+        outOfMemory.set(false);
+        buffer.drain();
         assertThat(written.stream().flatMap(List::stream))
                 .extracting(WriteBufferTest::text)
                 .containsExactly("a=1", "b=1");
     }
 
-    /** Wherever it is cut short, and also once other batches have followed. */
+    /** Interrupts the batch at every point, and checks again after a later batch. */
     @Test
-    void showsAndSettlesNothingOfABatchThatAnErrorHasCutShort() throws RocksDBException {
+    void neverExposesOrDrainsIncompleteBatch() throws RocksDBException {
         List<Mutation> batch = List.of(raw("a", "2"), raw("b", "2"), raw("a", "3"));
-        for (int looks = 0; looks < 2 * batch.size(); looks++) {
+        for (int reads = 0; reads < 2 * batch.size(); reads++) {
             written.clear();
-            pending.add(List.of(raw("a", "1")));
-            List<Mutation> cutShort = failingAfter(looks, batch);
-            assertThatThrownBy(() -> pending.add(cutShort)).isInstanceOf(OutOfMemoryError.class);
+            buffer.add(List.of(raw("a", "1")));
+            List<Mutation> failing = failingAfter(reads, batch);
+            assertThatThrownBy(() -> buffer.add(failing)).isInstanceOf(OutOfMemoryError.class);
             assertThat(find("a")).isEqualTo("a=1");
             assertThat(find("b")).isNull();
 
-            pending.add(List.of(raw("c", "1")));
+            buffer.add(List.of(raw("c", "1")));
             assertThat(find("b")).isNull();
-            pending.drain();
+            buffer.drain();
             assertThat(written.stream().flatMap(List::stream))
                     .extracting(WriteBufferTest::text)
                     .containsExactly("a=1", "c=1");
         }
     }
 
-    private static List<Mutation> failingAfter(int looks, List<Mutation> batch) {
+    private static List<Mutation> failingAfter(int reads, List<Mutation> batch) {
         return new AbstractList<>() {
-            private int left = looks;
+            private int left = reads;
 
             @Override
             public Mutation get(int index) {
@@ -191,49 +192,49 @@ class WriteBufferTest {
     }
 
     @Test
-    void losesNothingOfWritersThatComeAtTheSameTime() throws RocksDBException {
+    void keepsAllConcurrentWrites() throws RocksDBException {
         Map<Bytes, Long> rocks = new ConcurrentHashMap<>();
-        pending =
+        buffer =
                 new WriteBuffer(
                         inOrder ->
                                 inOrder.forEach(change -> rocks.put(change.key(), number(change))),
                         100_000);
-        int keysOfEach = 50_000;
+        int keysPerWriter = 50_000;
         try (ExecutorService writers = Executors.newFixedThreadPool(4)) {
             for (String writer : List.of("a", "b", "c", "d")) {
                 var _ =
                         writers.submit(() -> {
-                            for (int i = 0; i < keysOfEach; i++) {
-                                pending.add(List.of(numbered(Bytes.utf8(writer + i), i)));
+                            for (int i = 0; i < keysPerWriter; i++) {
+                                buffer.add(List.of(withNumber(Bytes.utf8(writer + i), i)));
                             }
                             return true;
                         });
             }
         }
-        pending.drain();
-        assertThat(rocks.size()).isEqualTo(4 * keysOfEach);
+        buffer.drain();
+        assertThat(rocks.size()).isEqualTo(4 * keysPerWriter);
     }
 
     @Test
-    void readsAndWritesGoOnWhileItSettlesUntilThereIsTooMuch() throws Exception {
-        CountDownLatch settling = new CountDownLatch(1);
-        CountDownLatch goOn = new CountDownLatch(1);
-        pending =
+    void blocksWritersDuringDrainOnlyWhenFull() throws Exception {
+        CountDownLatch draining = new CountDownLatch(1);
+        CountDownLatch resume = new CountDownLatch(1);
+        buffer =
                 new WriteBuffer(
                         inOrder -> {
-                            settling.countDown();
-                            awaitQuietly(goOn);
+                            draining.countDown();
+                            awaitQuietly(resume);
                             written.add(inOrder);
                         },
                         1_000);
-        pending.add(List.of(raw("a", "x".repeat(1_000)))); // enough
-        settling.await();
-        pending.add(List.of(raw("b", "y".repeat(2_000)))); // twice as much
+        buffer.add(List.of(raw("a", "x".repeat(1_000)))); // reaches the drain threshold
+        draining.await();
+        buffer.add(List.of(raw("b", "y".repeat(2_000)))); // reaches the backpressure limit
         assertThat(find("a")).startsWith("a=x");
         assertThat(find("b")).startsWith("b=y");
         FutureTask<Boolean> third =
                 new FutureTask<>(() -> {
-                    pending.add(List.of(raw("c", "1")));
+                    buffer.add(List.of(raw("c", "1")));
                     return true;
                 });
         Thread writer = Thread.ofPlatform().start(third);
@@ -242,23 +243,23 @@ class WriteBufferTest {
             Thread.onSpinWait();
         }
         assertThat(find("c")).isNull();
-        goOn.countDown();
+        resume.countDown();
         third.get();
-        pending.drain();
+        buffer.drain();
         assertThat(written.stream().flatMap(List::stream))
                 .extracting(WriteBufferTest::text)
                 .endsWith("c=1");
     }
 
     /**
-     * Whoever has seen one record of a batch sees the others, wherever they are by then, and never
-     * what the same batch has written over.
+     * A reader that has seen one entry of a batch must see the others, in the buffer or in RocksDB.
+     * It must never see a value that the same batch overwrote.
      */
     @Test
-    void showsAllOfABatchAtOnceWhileItSettlesAgainAndAgain() throws Exception {
+    void batchesStayAtomicDuringConcurrentDrains() throws Exception {
         long seed = System.nanoTime();
         Map<Bytes, Long> rocks = new ConcurrentHashMap<>();
-        pending =
+        buffer =
                 new WriteBuffer(
                         inOrder ->
                                 inOrder.forEach(change -> rocks.put(change.key(), number(change))),
@@ -273,10 +274,10 @@ class WriteBufferTest {
         for (long n = 1; n <= 200_000; n++) {
             List<Mutation> batch = new ArrayList<>();
             for (Bytes key : keys) {
-                batch.add(numbered(key, -n)); // written over at once
-                batch.add(numbered(key, n));
+                batch.add(withNumber(key, -n)); // overwritten in the same batch
+                batch.add(withNumber(key, n));
             }
-            pending.add(batch);
+            buffer.add(batch);
         }
         done.set(true);
         assertThatCode(reader::get).as("seed " + seed).doesNotThrowAnyException();
@@ -289,7 +290,7 @@ class WriteBufferTest {
                             long last = 0;
                             for (int i = 0; !done.get(); i = (i + 7) % keys.size()) {
                                 Bytes key = keys.get(i);
-                                Mutation found = pending.find(ColumnFamily.RAW, key);
+                                Mutation found = buffer.find(ColumnFamily.RAW, key);
                                 long seen =
                                         found == null ? rocks.getOrDefault(key, 0L) : number(found);
                                 assertThat(seen).isGreaterThanOrEqualTo(last);
@@ -301,7 +302,7 @@ class WriteBufferTest {
         return reading;
     }
 
-    private static Mutation numbered(Bytes key, long number) {
+    private static Mutation withNumber(Bytes key, long number) {
         byte[] value = ByteBuffer.allocate(Long.BYTES).putLong(number).array();
         return new Mutation(ColumnFamily.RAW, key, value);
     }
@@ -321,7 +322,7 @@ class WriteBufferTest {
     }
 
     private @Nullable String find(String key) {
-        Mutation found = pending.find(ColumnFamily.RAW, Bytes.utf8(key));
+        Mutation found = buffer.find(ColumnFamily.RAW, Bytes.utf8(key));
         return found == null ? null : text(found);
     }
 

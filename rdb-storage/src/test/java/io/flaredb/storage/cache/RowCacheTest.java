@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.storage.CacheAllocationException;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.NoMemoryException;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.engine.RocksHandle;
 import io.flaredb.storage.mutation.Mutation;
@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Timeout;
 
 final class RowCacheTest {
     private static final int MIB = 1 << 20;
-    private static final int SLOTS = 4_096; // of one MiB
+    private static final int SLOTS = 4_096; // in a 1 MiB cache
 
     private static final int THREADS = 3;
     private static final int ROUNDS = 1_000_000;
@@ -54,12 +54,12 @@ final class RowCacheTest {
         return cache.stamp(ColumnFamily.RAW, bytes(key));
     }
 
-    private void keep(String key, String value, long stamp) {
-        cache.keep(ColumnFamily.RAW, bytes(key), bytes(value), stamp);
+    private void fill(String key, String value, long stamp) {
+        cache.fill(ColumnFamily.RAW, bytes(key), bytes(value), stamp);
     }
 
     private void read(String key, String value) {
-        keep(key, value, stamp(key));
+        fill(key, value, stamp(key));
     }
 
     private static List<Mutation> change(String key, @Nullable String value) {
@@ -69,8 +69,8 @@ final class RowCacheTest {
     }
 
     private void commit(String key, @Nullable String value) {
-        cache.shut(change(key, value));
-        cache.open(change(key, value), true);
+        cache.block(change(key, value));
+        cache.unblock(change(key, value), true);
     }
 
     private void replace(String key, @Nullable String value) {
@@ -78,17 +78,18 @@ final class RowCacheTest {
     }
 
     @Test
-    void namesTheCacheThatThereIsNoMemoryFor() {
-        long beyondAnyMachine = 1L << 60; // so that no system promises it, and then cannot keep it
-        assertThatThrownBy(() -> RocksHandle.recordCache(Path.of("data"), beyondAnyMachine))
-                .isInstanceOf(NoMemoryException.class)
+    void reportsAllocationFailure() {
+        long beyondAnyMachine = 1L << 60; // too large even with memory overcommit
+        assertThatThrownBy(() -> RocksHandle.newRowCache(Path.of("data"), beyondAnyMachine))
+                .isInstanceOf(CacheAllocationException.class)
                 .hasMessage(
-                        "data directory data: there is no memory for a record cache of 1099511627776"
-                                + " MiB: make it smaller, or 0 for none");
+                        "data directory data: cannot allocate a row cache of"
+                                + " 1099511627776 MiB; reduce its size, or set it to 0 to"
+                                + " disable it");
     }
 
     @Test
-    void hasWhatWasRead() {
+    void returnsFilledEntries() {
         assertThat(cached("k")).isNull();
         read("k", "v");
         assertThat(cached("k")).isEqualTo("v");
@@ -98,7 +99,7 @@ final class RowCacheTest {
     }
 
     @Test
-    void hasWhatIsWrittenWhereSomethingWasRead() {
+    void writesUpdateOnlyCachedEntries() {
         commit("k", "0");
         assertThat(cached("k")).isNull();
         read("k", "0");
@@ -113,7 +114,7 @@ final class RowCacheTest {
     }
 
     @Test
-    void replacesAllOfMoreRecordsThanItFetchesAtOnce() {
+    void replacesMoreEntriesThanOnePrefetchBatch() {
         List<Mutation> changes = new ArrayList<>();
         for (int i = 0; i < 100; i++) {
             read("k" + i, "old");
@@ -129,34 +130,34 @@ final class RowCacheTest {
     }
 
     @Test
-    void refusesWhatWasReadBeforeAReplacement() {
+    void dropsFillStampedBeforeAReplacement() {
         long before = stamp("k");
         replace("k", "1");
-        keep("k", "0", before);
+        fill("k", "0", before);
         assertThat(cached("k")).isNull();
         read("k", "1");
         assertThat(cached("k")).isEqualTo("1");
     }
 
     @Test
-    void replacesNothingInASetThatAnotherHasShut() {
+    void doesNotReplaceInBlockedSet() {
         read("k", "old");
-        cache.shut(change("k", "new"));
+        cache.block(change("k", "new"));
         replace("k", "older");
         assertThat(stamp("k")).isEqualTo(RowCache.NO_STAMP);
-        cache.open(change("k", "new"), false);
+        cache.unblock(change("k", "new"), false);
         assertThat(cached("k")).isNull();
     }
 
     @Test
-    void keepsOnlyWhatClientsWrite() {
+    void cachesOnlyUserKeys() {
         byte[] key = bytes("k");
         cache.replace(List.of(new Mutation(ColumnFamily.REQUESTS, Bytes.wrap(key), key)));
         assertThat(get(cache, ColumnFamily.REQUESTS, key)).isNull();
     }
 
     @Test
-    void hasNotWhatWasDeleted() {
+    void invalidatesDeletedEntry() {
         read("k", "v");
         commit("k", null);
         assertThat(cached("k")).isNull();
@@ -165,40 +166,40 @@ final class RowCacheTest {
     }
 
     @Test
-    void tellsColumnFamiliesApart() {
+    void separatesColumnFamilies() {
         byte[] key = bytes("k");
         read("k", "raw");
         assertThat(get(cache, ColumnFamily.CAS, key)).isNull();
-        cache.keep(ColumnFamily.CAS, key, bytes("cas"), cache.stamp(ColumnFamily.CAS, key));
+        cache.fill(ColumnFamily.CAS, key, bytes("cas"), cache.stamp(ColumnFamily.CAS, key));
         assertThat(get(cache, ColumnFamily.CAS, key)).isEqualTo(bytes("cas"));
         assertThat(cached("k")).isEqualTo("raw");
     }
 
     @Test
-    void keepsNoRecordThatIsTooLarge() {
-        int most = CacheLayout.LARGEST_BYTES;
-        read("k", "v".repeat(most - 1));
-        assertThat(cached("k")).hasSize(most - 1);
-        commit("k", "v".repeat(most));
+    void doesNotCacheOversizedEntry() {
+        int max = CacheLayout.MAX_ENTRY_BYTES;
+        read("k", "v".repeat(max - 1));
+        assertThat(cached("k")).hasSize(max - 1);
+        commit("k", "v".repeat(max));
         assertThat(cached("k")).isNull();
-        read("k", "v".repeat(most));
+        read("k", "v".repeat(max));
         assertThat(cached("k")).isNull();
-        read("k".repeat(most), "");
-        assertThat(cached("k".repeat(most))).isEmpty();
-        read("k".repeat(most + 1), "");
-        commit("k".repeat(most + 1), "");
-        assertThat(cached("k".repeat(most + 1))).isNull();
+        read("k".repeat(max), "");
+        assertThat(cached("k".repeat(max))).isEmpty();
+        read("k".repeat(max + 1), "");
+        commit("k".repeat(max + 1), "");
+        assertThat(cached("k".repeat(max + 1))).isNull();
     }
 
     @Test
-    void hasAlsoOnlyTheBeginningOfARecord() {
+    void returnsValuePrefix() {
         read("k", "value");
         assertThat(cache.get(ColumnFamily.RAW, bytes("k"), 3)).isEqualTo(bytes("val"));
         assertThat(cache.get(ColumnFamily.RAW, bytes("k"), 8)).isEqualTo(bytes("value"));
     }
 
     @Test
-    void answersNoKeyWithTheValueOfAnother() {
+    void neverReturnsValueOfAnotherKey() {
         int keys = 5 * SLOTS;
         for (int i = 0; i < keys; i++) {
             read("key-%09d".formatted(i), "value-" + i);
@@ -215,7 +216,7 @@ final class RowCacheTest {
     }
 
     @Test
-    void evictsForWhatIsReadButNotForWhatIsWritten() {
+    void evictsOnFillButNotOnWrite() {
         for (int i = 0; i < 5 * SLOTS; i++) {
             read("old" + i, "v");
         }
@@ -228,51 +229,51 @@ final class RowCacheTest {
     }
 
     @Test
-    void refusesWhatWasReadBeforeAChange() {
+    void dropsFillStampedBeforeAWrite() {
         long stamp = stamp("k");
         commit("k", "new");
-        keep("k", "old", stamp);
+        fill("k", "old", stamp);
         assertThat(cached("k")).isNull();
         read("k", "new");
         long again = stamp("k");
         commit("k", null);
-        keep("k", "new", again);
+        fill("k", "new", again);
         assertThat(cached("k")).isNull();
     }
 
     @Test
-    void standsAsideDuringAChange() {
+    void isBypassedDuringAWrite() {
         long before = stamp("k");
         read("k", "old");
-        cache.shut(change("k", "new"));
+        cache.block(change("k", "new"));
         assertThat(cached("k")).isNull();
-        keep("k", "old", before);
+        fill("k", "old", before);
         assertThat(stamp("k")).isEqualTo(RowCache.NO_STAMP);
-        keep("k", "old", stamp("k"));
-        cache.open(change("k", "new"), true);
+        fill("k", "old", stamp("k"));
+        cache.unblock(change("k", "new"), true);
         assertThat(cached("k")).isEqualTo("new");
     }
 
     @Test
-    void forgetsARecordOfWhichNobodyKnowsWhetherItWasWritten() {
+    void invalidatesEntryAfterWriteWithUnknownOutcome() {
         read("k", "old");
-        cache.shut(change("k", "new"));
-        cache.open(change("k", "new"), false);
+        cache.block(change("k", "new"));
+        cache.unblock(change("k", "new"), false);
         assertThat(cached("k")).isNull();
         read("k", "old");
         assertThat(cached("k")).isEqualTo("old");
     }
 
     @Test
-    void decidesNothingBetweenTwoThatChangeTheSameKeyAtTheSameTime() {
+    void invalidatesEntryAfterOverlappingWrites() {
         List<Mutation> first = change("k", "1");
         List<Mutation> second = change("k", "2");
         read("k", "0");
-        cache.shut(first);
-        cache.shut(second); // and commits behind the first
-        cache.open(second, true);
+        cache.block(first);
+        cache.block(second); // commits after the first
+        cache.unblock(second, true);
         assertThat(stamp("k")).isEqualTo(RowCache.NO_STAMP);
-        cache.open(first, true);
+        cache.unblock(first, true);
         assertThat(cached("k")).isNull();
         read("k", "2");
         commit("k", "3");
@@ -280,29 +281,29 @@ final class RowCacheTest {
     }
 
     @Test
-    void isEmptyDuringAndAfterAChangeOfEverything() {
+    void isEmptyDuringAndAfterBulkChange() {
         read("k", "v");
         read("other", "v");
         long before = stamp("k");
-        cache.emptyAround(() -> {
+        cache.clearAround(() -> {
             assertThat(cached("k")).isNull();
             read("k", "v");
-            keep("k", "v", before);
+            fill("k", "v", before);
             commit("k", "v");
         });
         assertThat(cached("other")).isNull();
         assertThat(cached("k")).isNull();
-        keep("k", "v", before);
+        fill("k", "v", before);
         assertThat(cached("k")).isNull();
         read("k", "w");
         assertThat(cached("k")).isEqualTo("w");
     }
 
     @Test
-    void isEmptyAndInUseAgainAfterAChangeThatFailed() {
+    void isEmptyAndUsableAfterFailedBulkChange() {
         read("k", "v");
         assertThatThrownBy(() ->
-                        cache.emptyAround(() -> {
+                        cache.clearAround(() -> {
                             throw new ReadFailedException("why", null);
                         }))
                 .hasMessage("why");
@@ -311,10 +312,10 @@ final class RowCacheTest {
         assertThat(cached("k")).isEqualTo("w");
     }
 
-    /** In a single set, so that each record is always being replaced by another one. */
+    /** Uses a single set, so that entries are evicted constantly. */
     @Test
     @Timeout(60)
-    void givesNoRecordThatIsBeingReplaced() throws Exception {
+    void neverReturnsTornEntry() throws Exception {
         try (RowCache one = new RowCache(CacheLayout.SET_BYTES);
                 ExecutorService threads = Executors.newFixedThreadPool(THREADS)) {
             List<Future<?>> running = new ArrayList<>();
@@ -339,39 +340,39 @@ final class RowCacheTest {
             if (stored == null) {
                 byte[] value = new byte[20 + 10 * which];
                 Arrays.fill(value, which);
-                one.keep(ColumnFamily.RAW, key, value, one.stamp(ColumnFamily.RAW, key));
+                one.fill(ColumnFamily.RAW, key, value, one.stamp(ColumnFamily.RAW, key));
                 continue;
             }
             hits++;
-            boolean whole = stored.length == 20 + 10 * which;
+            boolean intact = stored.length == 20 + 10 * which;
             for (byte each : stored) {
-                whole &= each == which;
+                intact &= each == which;
             }
-            assertThat(whole).as("thread %d, round %d", thread, round).isTrue();
+            assertThat(intact).as("thread %d, round %d", thread, round).isTrue();
         }
         assertThat(hits).isPositive();
     }
 
     @Test
-    void keepsNothingWithoutMemory() {
+    void sizeZeroDisablesCache() {
         try (RowCache none = new RowCache(0)) {
             byte[] key = bytes("k");
-            none.shut(change("k", "v"));
-            none.open(change("k", "v"), true);
-            none.keep(ColumnFamily.RAW, key, key, none.stamp(ColumnFamily.RAW, key));
-            none.emptyAround(() -> {});
+            none.block(change("k", "v"));
+            none.unblock(change("k", "v"), true);
+            none.fill(ColumnFamily.RAW, key, key, none.stamp(ColumnFamily.RAW, key));
+            none.clearAround(() -> {});
             assertThat(get(none, ColumnFamily.RAW, key)).isNull();
         }
     }
 
     @Test
-    void hasNothingOnceItIsClosed() {
+    void isEmptyAfterClose() {
         read("k", "v");
         cache.close();
         assertThat(cached("k")).isNull();
         read("k", "v");
         commit("k", "v");
-        cache.emptyAround(() -> {});
+        cache.clearAround(() -> {});
         assertThat(cached("k")).isNull();
     }
 }

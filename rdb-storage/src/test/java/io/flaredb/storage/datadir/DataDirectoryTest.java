@@ -4,14 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.storage.ChildProcess;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DataDirectoryInUseException;
 import io.flaredb.storage.DataDirectoryUnusableException;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawStore;
 import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.WriterProcess;
 import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.StateKey;
@@ -33,7 +33,7 @@ import org.rocksdb.RocksDB;
 
 /** Tests which directories a store accepts, and that it does not modify the ones it rejects. */
 final class DataDirectoryTest {
-    private static final StorageOptions OPTIONS = EngineTest.SMALL;
+    private static final StorageOptions OPTIONS = EngineFixture.SMALL;
 
     @TempDir Path dir;
 
@@ -58,19 +58,19 @@ final class DataDirectoryTest {
         Path here = dir.resolve("here");
         Path other = dir.resolve("other");
         try (StorageEngine used = StorageEngine.open(other, OPTIONS)) {
-            used.putRegion(EngineTest.REGION, new byte[1]);
+            used.putRegion(EngineFixture.REGION, new byte[1]);
             used.replicas().flush();
         }
         String[] before = other.toFile().list();
         assertThat(before).anyMatch(name -> name.endsWith(".sst"));
         String[] logBefore = other.resolve("raft").toFile().list();
         StorageEngine engine = StorageEngine.open(here, OPTIONS);
-        engine.checkFolder();
+        engine.checkDirectoryNotReplaced();
 
         Files.move(here, dir.resolve("away"));
         Files.move(other, here);
 
-        assertThatThrownBy(engine::checkFolder)
+        assertThatThrownBy(engine::checkDirectoryNotReplaced)
                 .isInstanceOf(DataCorruptionException.class)
                 .hasMessageContaining("was replaced while it was open");
         engine.close();
@@ -148,7 +148,7 @@ final class DataDirectoryTest {
             database.createFamily(ColumnFamily.CAS);
         }
         try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
-            EngineTest.write(
+            EngineFixture.write(
                     engine, batch -> batch.compareAndSwap(Bytes.utf8("k"), 0, Bytes.EMPTY));
         }
     }
@@ -198,7 +198,7 @@ final class DataDirectoryTest {
                         .isInstanceOf(DataDirectoryInUseException.class)
                         .hasMessage("data directory %s is in use by this process".formatted(dir));
             }
-            engine.putRegion(EngineTest.REGION, new byte[0]);
+            engine.putRegion(EngineFixture.REGION, new byte[0]);
         } finally {
             Files.delete(link);
         }
@@ -224,7 +224,7 @@ final class DataDirectoryTest {
     @Test
     @Timeout(120)
     void rejectsDirectoryLockedByAnotherProcess(@TempDir Path temp) throws Exception {
-        try (ChildProcess child = ChildProcess.writingTo(dir, temp)) {
+        try (WriterProcess child = WriterProcess.writingTo(dir, temp)) {
             assertThat(child.acknowledged()).isEqualTo(1);
             for (int attempt = 0; attempt < 2; attempt++) {
                 assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS))

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.cas.CasRecord;
@@ -27,32 +27,32 @@ import org.junit.jupiter.api.io.TempDir;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteBatch;
 
-/** Where records come from that were read before, and when no more. */
-final class CachedReadsTest extends EngineTest {
+/** Tests when reads are served from the row cache and when it is invalidated. */
+final class CachedReadsTest extends EngineFixture {
     private static final Bytes KEY = Bytes.utf8("k");
-    private static final int TOGETHER = 8;
-    private static final int OTHERS = 20_000; // several times what the cache has room for
+    private static final int HOT_KEYS = 8;
+    private static final int COLD_KEYS = 20_000; // several times the cache's capacity
 
-    @TempDir Path elsewhere;
+    @TempDir Path otherDir;
 
     @Test
-    void aRecordThatWasReadIsNotSoughtAgainUntilTheDatabaseIsReopened() {
-        try (DataDirectory folder = DataDirectory.lock(elsewhere);
-                RocksHandle live = RocksHandle.open(folder, SMALL)) {
-            KvReader reader = new KvReader(live);
+    void servesCachedEntryUntilReopen() {
+        try (DataDirectory directory = DataDirectory.lock(otherDir);
+                RocksHandle rocks = RocksHandle.open(directory, SMALL)) {
+            KvReader reader = new KvReader(rocks);
             for (ColumnFamily family : new ColumnFamily[] {ColumnFamily.RAW, ColumnFamily.CAS}) {
-                writeBehindTheCache(live, family, 1);
+                writeBypassingCache(rocks, family, 1);
             }
             assertThat(reader.get(KEY)).isEqualTo(stored(1));
             assertThat(reader.getVersionedFromMemory(KEY)).isEqualTo(record(1));
             for (ColumnFamily family : new ColumnFamily[] {ColumnFamily.RAW, ColumnFamily.CAS}) {
-                writeBehindTheCache(live, family, 2);
+                writeBypassingCache(rocks, family, 2);
             }
             assertThat(reader.get(KEY)).isEqualTo(stored(1));
             assertThat(reader.getFromMemory(KEY)).isEqualTo(stored(1));
             assertThat(reader.getVersioned(KEY)).isEqualTo(record(1));
             assertThat(reader.getVersionedFromMemory(KEY)).isEqualTo(record(1));
-            live.reopen();
+            rocks.reopen();
             assertThat(reader.get(KEY)).isEqualTo(stored(2));
             assertThat(reader.getVersioned(KEY)).isEqualTo(record(2));
         }
@@ -66,8 +66,8 @@ final class CachedReadsTest extends EngineTest {
         return Bytes.wrap(CasRecord.encode(record(version)));
     }
 
-    private static void writeBehindTheCache(RocksHandle live, ColumnFamily family, long version) {
-        live.<@Nullable Void>use(database -> {
+    private static void writeBypassingCache(RocksHandle rocks, ColumnFamily family, long version) {
+        rocks.<@Nullable Void>use(database -> {
             try (WriteBatch batch = new WriteBatch()) {
                 batch.put(
                         database.handle(family), KEY.unsafeArray(), stored(version).unsafeArray());
@@ -80,25 +80,25 @@ final class CachedReadsTest extends EngineTest {
     }
 
     @Test
-    void anInstallationReplacesWhatWasRead() {
+    void snapshotInstallInvalidatesCache() {
         put("k", "old");
         put("gone", "old");
         swap("k", 0, "old");
         readAll();
-        try (StorageEngine source = StorageEngine.open(elsewhere.resolve("data"), SMALL)) {
+        try (StorageEngine source = StorageEngine.open(otherDir.resolve("data"), SMALL)) {
             try (StorageBatch batch = source.replicas().newBatch(REGION)) {
                 at(batch, 8).put(KEY, Bytes.utf8("new"));
                 at(batch, 9).compareAndSwap(KEY, 0, Bytes.utf8("new"));
                 batch.commit();
             }
-            SnapshotFiles tables =
+            SnapshotFiles files =
                     source.replicas()
                             .export(
                                     REGION,
                                     KeyRange.ALL,
                                     source.replicas().staging("out"),
                                     () -> false);
-            engine.replicas().install(REGION, KeyRange.ALL, tables, 9, new byte[] {1}, () -> {});
+            engine.replicas().install(REGION, KeyRange.ALL, files, 9, new byte[] {1}, () -> {});
         }
         assertThat(engine.get(KEY)).isEqualTo(Bytes.utf8("new"));
         assertThat(engine.get(Bytes.utf8("gone"))).isNull();
@@ -106,7 +106,7 @@ final class CachedReadsTest extends EngineTest {
     }
 
     @Test
-    void nothingIsReadOfARegionThatWasDestroyed() {
+    void destroyInvalidatesCache() {
         put("k", "old");
         put("gone", "old");
         swap("k", 0, "old");
@@ -118,31 +118,31 @@ final class CachedReadsTest extends EngineTest {
     }
 
     /**
-     * Records go from one place to the next all the time: they wait for RocksDB, are cached, are
-     * dropped for others that are read. Whoever has seen one of a batch sees the others.
+     * Entries constantly move between the write buffer, RocksDB and the row cache. A reader that
+     * has seen one entry of a batch must see the others.
      */
     @Test
     @Timeout(60)
-    void noReadGoesBackWhileRecordsMove() throws Exception {
+    void readsStayMonotonicDuringDrainsAndEvictions() throws Exception {
         long seed = System.nanoTime();
         StorageOptions options = new StorageOptions(8 << 20, 1 << 20, 64 << 10);
         AtomicBoolean done = new AtomicBoolean();
-        try (StorageEngine moving = StorageEngine.open(elsewhere.resolve("data"), options)) {
+        try (StorageEngine store = StorageEngine.open(otherDir.resolve("data"), options)) {
             List<FutureTask<Long>> readers = new ArrayList<>();
             for (int i = 0; i < 2; i++) {
                 Random random = new Random(seed + i);
-                readers.add(new FutureTask<>(() -> readUntil(done, moving, random)));
+                readers.add(new FutureTask<>(() -> readUntil(done, store, random)));
                 Thread.ofPlatform().daemon().start(readers.getLast());
             }
             Random random = new Random(seed - 1);
             for (int n = 1; n <= 30_000; n++) {
                 Bytes value = Bytes.wrap(ByteBuffer.allocate(Integer.BYTES).putInt(n).array());
                 List<RawEntry> batch = new ArrayList<>();
-                for (int key = 0; key < TOGETHER; key++) {
+                for (int key = 0; key < HOT_KEYS; key++) {
                     batch.add(new RawEntry(key(key), value));
                 }
-                batch.add(new RawEntry(key(TOGETHER + random.nextInt(OTHERS)), value));
-                try (StorageBatch written = moving.replicas().newBatch(REGION)) {
+                batch.add(new RawEntry(key(HOT_KEYS + random.nextInt(COLD_KEYS)), value));
+                try (StorageBatch written = store.replicas().newBatch(REGION)) {
                     at(written, n).putAll(batch);
                     written.commit();
                 }
@@ -154,15 +154,15 @@ final class CachedReadsTest extends EngineTest {
         }
     }
 
-    private static long readUntil(AtomicBoolean done, StorageEngine moving, Random random) {
+    private static long readUntil(AtomicBoolean done, StorageEngine store, Random random) {
         int last = 0;
         long reads = 0;
         for (; !done.get(); reads++) {
-            Bytes seen = moving.get(key(random.nextInt(TOGETHER)));
+            Bytes seen = store.get(key(random.nextInt(HOT_KEYS)));
             int number = seen == null ? 0 : ByteBuffer.wrap(seen.unsafeArray()).getInt();
             assertThat(number).isGreaterThanOrEqualTo(last);
             last = number;
-            moving.get(key(TOGETHER + random.nextInt(OTHERS)));
+            store.get(key(HOT_KEYS + random.nextInt(COLD_KEYS)));
         }
         return reads;
     }
@@ -178,7 +178,7 @@ final class CachedReadsTest extends EngineTest {
     }
 
     @Test
-    void refusesToReadAfterTheCloseWhatWasReadBefore() {
+    void rejectsCachedReadAfterClose() {
         put("k", "v");
         assertThat(engine.get(KEY)).isNotNull();
         engine.close();

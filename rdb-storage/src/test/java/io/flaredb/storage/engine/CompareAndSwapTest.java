@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.BatchPage;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawStore;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasOutcome;
@@ -16,7 +16,7 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
-final class CompareAndSwapTest extends EngineTest {
+final class CompareAndSwapTest extends EngineFixture {
     private static final CasOutcome ABSENT = new CasOutcome.Conflict(0, null);
     private static final CasOutcome DELETED = new CasOutcome.Swapped(0);
 
@@ -28,7 +28,7 @@ final class CompareAndSwapTest extends EngineTest {
     }
 
     @Test
-    void raisesTheVersionByOneWithEachSwap() {
+    void incrementsVersionOnEachSwap() {
         swap("k", 0, "a");
         assertThat(swap("k", 1, "b")).isEqualTo(new CasOutcome.Swapped(2));
         assertThat(engine.getVersioned(Bytes.utf8("k")))
@@ -36,7 +36,7 @@ final class CompareAndSwapTest extends EngineTest {
     }
 
     @Test
-    void reportsVersionTenToASwapThatExpectsFive() {
+    void conflictReportsCurrentVersionAndValue() {
         for (int version = 0; version < 10; version++) {
             swap("k", version, "v" + version);
         }
@@ -48,12 +48,12 @@ final class CompareAndSwapTest extends EngineTest {
     @Test
     void reportsAnAbsentKeyAsVersionZero() {
         assertThat(swap("k", 3, "a")).isEqualTo(ABSENT);
-        assertThat(swapOut("k", 3)).isEqualTo(ABSENT);
+        assertThat(compareAndDelete("k", 3)).isEqualTo(ABSENT);
         assertThat(engine.getVersioned(Bytes.utf8("k"))).isNull();
     }
 
     @Test
-    void refusesToCreateAKeyThatIsThere() {
+    void createConflictsWithExistingKey() {
         swap("k", 0, "a");
         assertThat(swap("k", 0, "b")).isEqualTo(conflict(1, "a"));
     }
@@ -61,15 +61,15 @@ final class CompareAndSwapTest extends EngineTest {
     @Test
     void deletesOnlyTheExpectedVersion() {
         swap("k", 0, "a");
-        assertThat(swapOut("k", 2)).isEqualTo(conflict(1, "a"));
-        assertThat(swapOut("k", 0)).isEqualTo(conflict(1, "a"));
-        assertThat(swapOut("k", 1)).isEqualTo(DELETED);
+        assertThat(compareAndDelete("k", 2)).isEqualTo(conflict(1, "a"));
+        assertThat(compareAndDelete("k", 0)).isEqualTo(conflict(1, "a"));
+        assertThat(compareAndDelete("k", 1)).isEqualTo(DELETED);
         assertThat(engine.getVersioned(Bytes.utf8("k"))).isNull();
     }
 
     @Test
     void deletingAnAbsentKeyExpectedAbsentChangesNothing() {
-        assertThat(swapOut("k", 0)).isEqualTo(DELETED);
+        assertThat(compareAndDelete("k", 0)).isEqualTo(DELETED);
         assertThat(engine.applyState(REGION).versionFloor()).isZero();
     }
 
@@ -78,7 +78,7 @@ final class CompareAndSwapTest extends EngineTest {
         swap("k", 0, "a");
         swap("k", 1, "b");
         swap("k", 2, "c");
-        swapOut("k", 3);
+        compareAndDelete("k", 3);
         assertThat(engine.applyState(REGION).versionFloor()).isEqualTo(3);
         assertThat(swap("k", 0, "again")).isEqualTo(new CasOutcome.Swapped(4));
         assertThat(swap("k", 3, "stale")).isEqualTo(conflict(4, "again"));
@@ -88,7 +88,7 @@ final class CompareAndSwapTest extends EngineTest {
     void neverReusesAVersionAfterAReopen() {
         swap("k", 0, "a");
         swap("k", 1, "b");
-        swapOut("k", 2);
+        compareAndDelete("k", 2);
         reopen();
         assertThat(swap("k", 0, "again")).isEqualTo(new CasOutcome.Swapped(3));
     }
@@ -98,13 +98,13 @@ final class CompareAndSwapTest extends EngineTest {
         swap("high", 0, "a");
         swap("high", 1, "b");
         swap("low", 0, "a");
-        swapOut("high", 2);
-        swapOut("low", 1);
+        compareAndDelete("high", 2);
+        compareAndDelete("low", 1);
         assertThat(engine.applyState(REGION).versionFloor()).isEqualTo(2);
     }
 
     @Test
-    void letsOneOfTwoCompetingSwapsInABatchWin() {
+    void firstOfTwoCompetingSwapsInABatchWins() {
         Bytes key = Bytes.utf8("k");
         List<CasOutcome> outcomes =
                 evaluate(batch ->
@@ -116,7 +116,7 @@ final class CompareAndSwapTest extends EngineTest {
     }
 
     @Test
-    void refusedSwapsInABatchShareTheValueUntilItChanges() {
+    void conflictsInABatchShareTheValueUntilItChanges() {
         swap("k", 0, "a");
         swap("other", 0, "b");
         Bytes key = Bytes.utf8("k");
@@ -164,7 +164,7 @@ final class CompareAndSwapTest extends EngineTest {
     }
 
     @Test
-    void keepsRawAndSwappedRecordsApart() {
+    void separatesRawAndCasKeySpaces() {
         put("k", "raw");
         assertThat(swap("k", 0, "swapped")).isEqualTo(new CasOutcome.Swapped(1));
         write(batch -> batch.delete(Bytes.utf8("k")));
@@ -174,13 +174,13 @@ final class CompareAndSwapTest extends EngineTest {
     }
 
     @Test
-    void swapsInAnEmptyValue() {
+    void acceptsEmptyValue() {
         assertThat(swap("k", 0, "")).isEqualTo(new CasOutcome.Swapped(1));
         assertThat(swap("k", 9, "x")).isEqualTo(conflict(1, ""));
     }
 
     @Test
-    void refusesASwapBehindTheLargestVersion() {
+    void rejectsSwapWhenVersionsAreExhausted() {
         engine.close();
         RawStore.put(
                 dir,
@@ -192,7 +192,7 @@ final class CompareAndSwapTest extends EngineTest {
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage("key \"k\" has no version left above 18446744073709551615");
         assertThat(swap("k", 5, "x")).isEqualTo(conflict(-1, "last"));
-        assertThat(swapOut("k", -1)).isEqualTo(DELETED);
+        assertThat(compareAndDelete("k", -1)).isEqualTo(DELETED);
         assertThatThrownBy(() -> swap("k", 0, "more"))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("no version left");
@@ -209,7 +209,7 @@ final class CompareAndSwapTest extends EngineTest {
         engine = StorageEngine.open(dir, SMALL);
         assertThat(swap("k", Long.MAX_VALUE, "b"))
                 .isEqualTo(new CasOutcome.Swapped(Long.MIN_VALUE));
-        swapOut("k", Long.MIN_VALUE);
+        compareAndDelete("k", Long.MIN_VALUE);
         swap("low", 0, "a"); // Long.MIN_VALUE + 1
         assertThat(engine.applyState(REGION).versionFloor()).isEqualTo(Long.MIN_VALUE);
         assertThat(swap("k", 0, "c")).isEqualTo(new CasOutcome.Swapped(Long.MIN_VALUE + 1));
@@ -235,7 +235,7 @@ final class CompareAndSwapTest extends EngineTest {
 
         assertThat(putVersioned(key)).isEqualTo(1);
         assertThat(putVersioned(key)).isEqualTo(2);
-        swapOut("k", 2);
+        compareAndDelete("k", 2);
 
         assertThat(putVersioned(key)).isEqualTo(3);
         assertThat(swap("k", 3, "b")).isEqualTo(new CasOutcome.Swapped(4));

@@ -8,7 +8,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DirectoryCopy;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawStore;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -24,130 +24,134 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A byte of a stopped store is flipped: whatever it was, it must never be served or left out. */
+/**
+ * Flips bytes in the files of a stopped store. Corrupt data must never be served or silently
+ * dropped.
+ */
 final class CorruptionTest {
     private static final int RECORDS = 12;
-    private static final int LOG_BLOCK_BYTES = 32 * 1024;
+    private static final int WAL_BLOCK_BYTES = 32 * 1024;
 
     @TempDir Path dir;
     private Path store;
-    private Path damaged;
+    private Path corrupted;
 
     @BeforeEach
-    void nameFolders() {
+    void initPaths() {
         store = dir.resolve("store");
-        damaged = dir.resolve("damaged");
+        corrupted = dir.resolve("damaged");
     }
 
     @Test
-    void stopsAtEveryKindOfFlippedByteInALog() throws Exception {
+    void detectsFlippedByteInAnyWalField() throws Exception {
         writeRecords(store, 100);
-        Path log = onlyFile(store, "*.log");
-        int size = (int) Files.size(log);
-        // A prime step: it meets every field of records, their lengths included (see below).
+        Path wal = onlyFile(store, "*.log");
+        int size = (int) Files.size(wal);
+        // A prime step hits every record field, including the lengths (see the next test).
         for (int at = 0; at < size; at += 29) {
-            assertStopsWithFlip(log, at);
+            assertOpenFailsAfterFlip(wal, at);
         }
     }
 
     @Test
-    void stopsAtFlippedLengthsInTheLastBlockOfALog() throws Exception {
+    void detectsCorruptLengthInLastWalBlock() throws Exception {
         writeRecords(store, 100);
-        Path log = onlyFile(store, "*.log");
-        byte[] bytes = Files.readAllBytes(log);
+        Path wal = onlyFile(store, "*.log");
+        byte[] bytes = Files.readAllBytes(wal);
         int records = 0;
         for (int at = 0; at < bytes.length; at += 7 + length(bytes, at), records++) {
-            assertStopsWithFlip(log, at + 4);
-            assertStopsWithFlip(log, at + 5);
+            assertOpenFailsAfterFlip(wal, at + 4);
+            assertOpenFailsAfterFlip(wal, at + 5);
         }
         assertThat(records).isGreaterThanOrEqualTo(RECORDS);
     }
 
-    /** RocksDB would take such a record for what is left of an older log, or read for ever. */
+    /** RocksDB would treat such a record as a leftover of a recycled WAL, or would loop forever. */
     @Test
-    void stopsAtARecordOfATypeThatIsNeverWritten() throws Exception {
+    void detectsInvalidRecordType() throws Exception {
         writeRecords(store, 10_000);
         for (Path file : List.of(onlyFile(store, "*.log"), onlyFile(store, "MANIFEST-*"))) {
             byte[] bytes = Files.readAllBytes(file);
             int at = 0;
             while (at < bytes.length) {
                 copyStore();
-                flip(damaged.resolve(file.getFileName()), at + 6, 4);
-                assertStops(file, at + 6);
-                if (at > 0 && bytes[at + 6] < 4) { // 4 became 0, which RocksDB knows
-                    flip(damaged.resolve(file.getFileName()), at + 7);
-                    assertStops(file, at + 6);
+                flip(corrupted.resolve(file.getFileName()), at + 6, 4);
+                assertOpenFails(file, at + 6);
+                if (at > 0 && bytes[at + 6] < 4) { // type 4 became 0, which RocksDB handles
+                    flip(corrupted.resolve(file.getFileName()), at + 7);
+                    assertOpenFails(file, at + 6);
                 }
                 at += 7 + length(bytes, at);
-                if (LOG_BLOCK_BYTES - at % LOG_BLOCK_BYTES < 7) {
-                    at = (at / LOG_BLOCK_BYTES + 1) * LOG_BLOCK_BYTES;
+                if (WAL_BLOCK_BYTES - at % WAL_BLOCK_BYTES < 7) {
+                    at = (at / WAL_BLOCK_BYTES + 1) * WAL_BLOCK_BYTES;
                 }
             }
         }
     }
 
     @Test
-    void stopsAtAFlippedByteInALogOfSeveralBlocks() throws Exception {
+    void detectsFlippedByteInMultiBlockWal() throws Exception {
         writeRecords(store, 10_000);
-        Path log = onlyFile(store, "*.log");
-        assertThat(Files.size(log)).isGreaterThan(3 * LOG_BLOCK_BYTES);
+        Path wal = onlyFile(store, "*.log");
+        assertThat(Files.size(wal)).isGreaterThan(3 * WAL_BLOCK_BYTES);
         for (int block = 0; block < 3; block++) {
             for (int at : new int[] {0, 4, 5, 6, 7, 9_999}) {
-                assertStopsWithFlip(log, block * LOG_BLOCK_BYTES + at);
+                assertOpenFailsAfterFlip(wal, block * WAL_BLOCK_BYTES + at);
             }
         }
-        assertStopsWithFlip(log, (int) Files.size(log) - 1);
+        assertOpenFailsAfterFlip(wal, (int) Files.size(wal) - 1);
     }
 
     @Test
-    void opensALogThatWasCutInItsLastRecord() throws Exception {
+    void toleratesTornLastWalRecord() throws Exception {
         writeRecords(store, 100);
-        Path log = onlyFile(store, "*.log");
-        byte[] bytes = Files.readAllBytes(log);
-        for (int cut : new int[] {1, 50, 120}) {
+        Path wal = onlyFile(store, "*.log");
+        byte[] bytes = Files.readAllBytes(wal);
+        for (int missingBytes : new int[] {1, 50, 120}) {
             copyStore();
             Files.write(
-                    damaged.resolve(log.getFileName()), Arrays.copyOf(bytes, bytes.length - cut));
-            try (StorageEngine engine = StorageEngine.open(damaged, EngineTest.SMALL)) {
+                    corrupted.resolve(wal.getFileName()),
+                    Arrays.copyOf(bytes, bytes.length - missingBytes));
+            try (StorageEngine engine = StorageEngine.open(corrupted, EngineFixture.SMALL)) {
                 assertThat(engine.scan(KeyRange.ALL, 100, 100_000).entries()).hasSize(RECORDS - 1);
             }
         }
     }
 
     @Test
-    void stopsAtAFlippedByteInTheManifest() throws Exception {
+    void detectsFlippedByteInManifest() throws Exception {
         writeRecords(store, 100);
         Path manifest = onlyFile(store, "MANIFEST-*");
         for (int at = 0; at < Files.size(manifest); at += 5) {
-            assertStopsWithFlip(manifest, at);
+            assertOpenFailsAfterFlip(manifest, at);
         }
-        assertStopsWithFlip(store.resolve("CURRENT"), 3);
+        assertOpenFailsAfterFlip(store.resolve("CURRENT"), 3);
     }
 
     @Test
-    void servesNothingFromATableWithAFlippedByte() throws Exception {
+    void failsReadsOfCorruptSstBlock() throws Exception {
         writeRecords(store, 5_000);
-        StorageEngine.open(store, EngineTest.SMALL).close(); // flushes the log into tables
-        Path table = largestTable();
+        StorageEngine.open(store, EngineFixture.SMALL).close(); // flushes the WAL to SST files
+        Path sst = largestSstFile();
         copyStore();
-        flip(damaged.resolve(table.getFileName()), 1_000); // a data block
-        try (StorageEngine engine = StorageEngine.open(damaged, EngineTest.SMALL)) {
-            assertDamaged(() -> engine.get(key(0)));
-            assertDamaged(() -> engine.getAll(List.of(key(0)), 1_000_000));
-            assertDamaged(() -> engine.scan(KeyRange.ALL, 100, 1_000_000));
+        flip(corrupted.resolve(sst.getFileName()), 1_000); // a data block
+        try (StorageEngine engine = StorageEngine.open(corrupted, EngineFixture.SMALL)) {
+            assertCorrupt(() -> engine.get(key(0)));
+            assertCorrupt(() -> engine.getAll(List.of(key(0)), 1_000_000));
+            assertCorrupt(() -> engine.scan(KeyRange.ALL, 100, 1_000_000));
         }
     }
 
     @Test
-    void neverAnswersWrongHoweverATableIsDamaged() throws Exception {
+    void neverReturnsWrongDataFromCorruptSstFile() throws Exception {
         writeRecords(store, 100);
-        StorageEngine.open(store, EngineTest.SMALL).close();
-        Path table = largestTable();
+        StorageEngine.open(store, EngineFixture.SMALL).close();
+        Path sst = largestSstFile();
         int stopped = 0;
-        for (int at = 0; at < Files.size(table); at += 23) {
+        for (int at = 0; at < Files.size(sst); at += 23) {
             copyStore();
-            flip(damaged.resolve(table.getFileName()), at);
-            try (StorageEngine engine = StorageEngine.open(damaged, EngineTest.SMALL)) {
+            flip(corrupted.resolve(sst.getFileName()), at);
+            try (StorageEngine engine = StorageEngine.open(corrupted, EngineFixture.SMALL)) {
                 for (int i = 0; i < RECORDS; i++) {
                     assertThat(engine.get(key(i))).as("flip at %d", at).isEqualTo(value(i, 100));
                 }
@@ -159,45 +163,45 @@ final class CorruptionTest {
     }
 
     @Test
-    void suspectsARecordOfImpossibleForm() {
-        StorageEngine.open(store, EngineTest.SMALL).close();
+    void reportsMalformedEntryAsCorruption() {
+        StorageEngine.open(store, EngineFixture.SMALL).close();
         Bytes key = Bytes.utf8("k");
         RawStore.put(store, ColumnFamily.CAS, key, new byte[7]);
-        try (StorageEngine engine = StorageEngine.open(store, EngineTest.SMALL)) {
-            assertDamaged(() -> engine.getVersioned(key));
-            assertDamaged(() -> engine.scanVersioned(KeyRange.ALL, 1, 1));
-            assertDamaged(
-                    () -> EngineTest.write(engine, batch -> batch.compareAndSwap(key, 0, key)));
+        try (StorageEngine engine = StorageEngine.open(store, EngineFixture.SMALL)) {
+            assertCorrupt(() -> engine.getVersioned(key));
+            assertCorrupt(() -> engine.scanVersioned(KeyRange.ALL, 1, 1));
+            assertCorrupt(
+                    () -> EngineFixture.write(engine, batch -> batch.compareAndSwap(key, 0, key)));
         }
         RawStore.put(store, ColumnFamily.RAFT_STATE, key, new byte[] {1});
-        assertDamaged(() -> StorageEngine.open(store, EngineTest.SMALL));
+        assertCorrupt(() -> StorageEngine.open(store, EngineFixture.SMALL));
     }
 
-    private void assertStopsWithFlip(Path file, int at) throws IOException {
+    private void assertOpenFailsAfterFlip(Path file, int at) throws IOException {
         copyStore();
-        flip(damaged.resolve(file.getFileName()), at);
-        assertStops(file, at);
+        flip(corrupted.resolve(file.getFileName()), at);
+        assertOpenFails(file, at);
     }
 
-    private void assertStops(Path file, int at) {
-        assertThatThrownBy(() -> StorageEngine.open(damaged, EngineTest.SMALL).close())
+    private void assertOpenFails(Path file, int at) {
+        assertThatThrownBy(() -> StorageEngine.open(corrupted, EngineFixture.SMALL).close())
                 .as("flip of byte %d of %s", at, file.getFileName())
                 .isInstanceOf(DataCorruptionException.class)
-                .hasMessageContaining(damaged.toString());
+                .hasMessageContaining(corrupted.toString());
     }
 
-    private static void assertDamaged(ThrowingCallable read) {
+    private static void assertCorrupt(ThrowingCallable read) {
         assertThatThrownBy(read).isInstanceOf(DataCorruptionException.class);
     }
 
-    /** Leaves the records in the log, as a kill would. */
-    private void writeRecords(Path folder, int valueBytes) throws IOException {
+    /** Writes entries and leaves them in the WAL, as a killed process would. */
+    private void writeRecords(Path directory, int valueBytes) throws IOException {
         Path live = dir.resolve("live");
-        try (StorageEngine engine = StorageEngine.open(live, EngineTest.SMALL)) {
+        try (StorageEngine engine = StorageEngine.open(live, EngineFixture.SMALL)) {
             for (int i = 0; i < RECORDS; i++) {
                 engine.put(key(i), value(i, valueBytes));
             }
-            DirectoryCopy.make(live, folder);
+            DirectoryCopy.make(live, directory);
         }
     }
 
@@ -211,8 +215,8 @@ final class CorruptionTest {
         return Bytes.wrap(value);
     }
 
-    private static int length(byte[] log, int at) {
-        return Byte.toUnsignedInt(log[at + 4]) | Byte.toUnsignedInt(log[at + 5]) << 8;
+    private static int length(byte[] wal, int at) {
+        return Byte.toUnsignedInt(wal[at + 4]) | Byte.toUnsignedInt(wal[at + 5]) << 8;
     }
 
     private static void flip(Path file, int at) throws IOException {
@@ -225,7 +229,7 @@ final class CorruptionTest {
         Files.write(file, bytes);
     }
 
-    private Path largestTable() throws IOException {
+    private Path largestSstFile() throws IOException {
         try (Stream<Path> files = Files.list(store)) {
             return files.filter(file -> file.toString().endsWith(".sst"))
                     .max(Comparator.comparingLong(file -> file.toFile().length()))
@@ -233,8 +237,8 @@ final class CorruptionTest {
         }
     }
 
-    private static Path onlyFile(Path folder, String glob) throws IOException {
-        try (var found = Files.newDirectoryStream(folder, glob)) {
+    private static Path onlyFile(Path directory, String glob) throws IOException {
+        try (var found = Files.newDirectoryStream(directory, glob)) {
             List<Path> files = new ArrayList<>();
             found.forEach(files::add);
             assertThat(files).hasSize(1);
@@ -243,6 +247,6 @@ final class CorruptionTest {
     }
 
     private void copyStore() {
-        DirectoryCopy.make(store, damaged);
+        DirectoryCopy.make(store, corrupted);
     }
 }

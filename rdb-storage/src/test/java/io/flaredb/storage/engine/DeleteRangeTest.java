@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasOutcome;
@@ -23,7 +23,7 @@ import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 
 /** Tests range deletion in both physical forms: point deletes and a range tombstone. */
-final class DeleteRangeTest extends EngineTest {
+final class DeleteRangeTest extends EngineFixture {
     private static final KeyRange RANGE = KeyRange.startingWith(Bytes.utf8("p/"));
     private static final Bytes BELOW = Bytes.utf8("p.");
     private static final Bytes FIRST = RANGE.startInclusive();

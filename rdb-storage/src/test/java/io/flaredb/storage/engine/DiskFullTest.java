@@ -10,7 +10,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataDirectoryUnusableException;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
@@ -41,12 +41,12 @@ import org.rocksdb.RocksDBException;
 
 @Timeout(180)
 final class DiskFullTest {
-    private static final StorageOptions OPTIONS = EngineTest.SMALL;
-    private static final RegionId REGION = EngineTest.REGION;
+    private static final StorageOptions OPTIONS = EngineFixture.SMALL;
+    private static final RegionId REGION = EngineFixture.REGION;
 
     @TempDir Path dir;
     private SmallDisk disk;
-    private Path folder;
+    private Path dataDir;
 
     private final Random random = new Random(42);
     private int written; // keys 0 to written - 1 are acknowledged
@@ -54,46 +54,46 @@ final class DiskFullTest {
     @BeforeEach
     void mountDisk() throws Exception {
         disk = SmallDisk.mount(dir.resolve("disk"), 24);
-        folder = disk.path().resolve("data");
+        dataDir = disk.path().resolve("data");
     }
 
     @AfterEach
     void unmountDisk() throws Exception {
-        if (disk != null) { // else the test was skipped
+        if (disk != null) { // null if the test was skipped
             disk.close();
         }
     }
 
-    /** Small values fill the disk through the log, large ones mostly through flushed tables. */
+    /** Small values fill the disk through the WAL, and large values mostly through SST files. */
     @ParameterizedTest
     @ValueSource(ints = {100, 20_000})
     void suspendsWritesAndResumesThemWithoutARestart(int valueBytes) throws Exception {
-        StorageEngine engine = StorageEngine.open(folder, OPTIONS);
+        StorageEngine engine = StorageEngine.open(dataDir, OPTIONS);
         try {
             for (int round = 0; round < 3; round++) {
                 disk.fillUpTo(3 << 20);
-                assertThat(writeUntilRefused(engine, valueBytes))
+                assertThat(writeUntilFailure(engine, valueBytes))
                         .isInstanceOf(WriteFailedException.class)
                         .hasMessage(
                                 "writing to data directory %s failed, the outcome is unknown: disk full"
-                                        .formatted(folder));
+                                        .formatted(dataDir));
                 await().atMost(Duration.ofSeconds(60))
                         .untilAsserted(() -> {
-                            disk.fillUpTo(0); // also with what RocksDB has given back since
+                            disk.fillUpTo(0); // also fills the space that RocksDB has freed since
                             assertSuspended(engine);
                         });
-                assertHoldsAll(engine);
+                assertAcknowledgedWritesPresent(engine);
 
-                disk.makeRoom();
+                disk.freeSpace();
                 await().atMost(Duration.ofSeconds(60)).until(() -> write(engine, 10) == null);
                 await().atMost(Duration.ofSeconds(60))
                         .until(() -> engine.replicas().notWritableReason() == null);
-                assertHoldsAll(engine);
+                assertAcknowledgedWritesPresent(engine);
             }
             long applied = engine.appliedIndex(REGION);
             engine.close();
-            try (StorageEngine reopened = StorageEngine.open(folder, OPTIONS)) {
-                assertHoldsAll(reopened);
+            try (StorageEngine reopened = StorageEngine.open(dataDir, OPTIONS)) {
+                assertAcknowledgedWritesPresent(reopened);
                 assertThat(reopened.appliedIndex(REGION)).isEqualTo(applied);
             }
         } finally {
@@ -102,8 +102,8 @@ final class DiskFullTest {
     }
 
     @Test
-    void copiesARegionOnlyWhileThereIsSpaceToSpare() throws Exception {
-        try (StorageEngine engine = StorageEngine.open(folder, OPTIONS)) {
+    void rejectsExportWhenSpaceIsLow() throws Exception {
+        try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS)) {
             for (int i = 0; i < 100; i++) {
                 assertThat(write(engine, 20_000)).isNull();
             }
@@ -115,48 +115,47 @@ final class DiskFullTest {
                             () -> engine.replicas().export(REGION, KeyRange.ALL, out, () -> false))
                     .isInstanceOf(NotWritableException.class)
                     .hasMessageContaining("disk full");
-            assertHoldsAll(engine);
+            assertAcknowledgedWritesPresent(engine);
         }
     }
 
     @Test
     void servesReadsWhenTheDatabaseCannotBeReopened() throws Exception {
-        try (StorageEngine engine = StorageEngine.open(folder, OPTIONS)) {
+        try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS)) {
             assertThat(write(engine, 100)).isNull();
         }
-        try (DataDirectory held = DataDirectory.lock(folder);
-                RocksHandle live = RocksHandle.open(held, OPTIONS)) {
+        try (DataDirectory locked = DataDirectory.lock(dataDir);
+                RocksHandle rocks = RocksHandle.open(locked, OPTIONS)) {
             disk.fillUpTo(0);
-            assertThatThrownBy(live::reopen).isInstanceOf(StorageException.class);
-            KvReader reader = new KvReader(live);
+            assertThatThrownBy(rocks::reopen).isInstanceOf(StorageException.class);
+            KvReader reader = new KvReader(rocks);
             assertThat(reader.get(key(0))).isNotNull();
             assertThat(reader.scan(new RangeScan(KeyRange.ALL, 10, 10_000)).entries()).hasSize(1);
-            disk.makeRoom();
-            live.reopen();
+            disk.freeSpace();
+            rocks.reopen();
             assertThat(reader.get(key(0))).isNotNull();
         }
     }
 
     @ParameterizedTest
     @EnumSource
-    void keepsAllThatALogAcknowledgedBeforeTheDiskWasFull(RaftLogEngine logEngine)
-            throws Exception {
-        StorageEngine.open(folder, OPTIONS.withRaftLogEngine(logEngine)).close();
+    void keepsAcknowledgedLogEntriesWhenDiskFills(RaftLogEngine logEngine) throws Exception {
+        StorageEngine.open(dataDir, OPTIONS.withRaftLogEngine(logEngine)).close();
         List<RaftLog.Entry> entry = List.of(new RaftLog.Entry(randomBytes(20_000), false));
-        try (StorageEngine engine = StorageEngine.open(folder, OPTIONS)) {
+        try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS)) {
             RaftLog log = engine.replicas().log(REGION);
             disk.fillUpTo(5 << 20);
-            assertThat(appendUntilRefused(log, entry))
+            assertThat(appendUntilFailure(log, entry))
                     .isInstanceOf(WriteFailedException.class)
                     .hasMessageEndingWith("disk full");
             written = (int) log.lastIndex();
             assertThat(written).isGreaterThan(100);
-            disk.makeRoom();
+            disk.freeSpace();
             assertThatThrownBy(() -> log.append(log.lastIndex() + 1, entry))
                     .isInstanceOf(NotWritableException.class);
             assertThat(log.read(written)).isEqualTo(entry.getFirst().bytes());
         }
-        try (StorageEngine engine = StorageEngine.open(folder, OPTIONS)) {
+        try (StorageEngine engine = StorageEngine.open(dataDir, OPTIONS)) {
             RaftLog log = engine.replicas().log(REGION);
             assertThat(log.lastIndex()).isEqualTo(written);
             log.append(written + 1, entry);
@@ -166,46 +165,46 @@ final class DiskFullTest {
         }
     }
 
-    private static Throwable appendUntilRefused(RaftLog log, List<RaftLog.Entry> entries) {
+    private static Throwable appendUntilFailure(RaftLog log, List<RaftLog.Entry> entries) {
         while (true) {
-            Throwable refusal = catchThrowable(() -> log.append(log.lastIndex() + 1, entries));
-            if (refusal != null) {
-                return refusal;
+            Throwable failure = catchThrowable(() -> log.append(log.lastIndex() + 1, entries));
+            if (failure != null) {
+                return failure;
             }
         }
     }
 
-    /** What {@link WriteStallRetry} tells a disk that is full from one that is slow by. */
+    /** {@link WriteStallRetry} uses this counter to distinguish a full disk from a slow one. */
     @Test
-    void countsAFlushThatFailed() throws Exception {
-        WriteSet effects = put(key(0), randomBytes(4 << 20)); // more than flushing gives back
-        try (DataDirectory held = DataDirectory.lock(folder);
-                RocksHandle live = RocksHandle.open(held, OPTIONS)) {
-            live.use(database -> {
+    void countsFailedFlushAsBackgroundError() throws Exception {
+        WriteSet writes = put(key(0), randomBytes(4 << 20)); // more than a flush frees
+        try (DataDirectory locked = DataDirectory.lock(dataDir);
+                RocksHandle rocks = RocksHandle.open(locked, OPTIONS)) {
+            rocks.use(database -> {
                 assertThat(database.property(WriteStallRetry.BACKGROUND_ERRORS)).isZero();
-                assertThatCode(() -> database.writeUnlogged(effects)).doesNotThrowAnyException();
+                assertThatCode(() -> database.writeWithoutWal(writes)).doesNotThrowAnyException();
                 assertThatCode(() -> disk.fillUpTo(0)).doesNotThrowAnyException();
                 assertThatThrownBy(database::flush).isInstanceOf(RocksDBException.class);
                 assertThat(database.property(WriteStallRetry.BACKGROUND_ERRORS)).isPositive();
                 return true;
             });
-            disk.makeRoom();
+            disk.freeSpace();
         }
     }
 
-    /** RocksDB refuses to until it looks again, some seconds later. */
+    /** RocksDB rejects flushes until its next disk check, a few seconds later. */
     @Test
-    void flushesOnceThereIsSpaceAgain() throws Exception {
+    void flushesAfterSpaceIsFreed() throws Exception {
         Bytes key = key(0);
-        byte[] large = randomBytes(4 << 20); // more than flushing gives back
-        try (DataDirectory held = DataDirectory.lock(folder);
-                RocksHandle live = RocksHandle.open(held, OPTIONS)) {
-            RocksStore database = live.use(open -> open);
-            database.writeUnlogged(put(key, large));
-            database.release(database.snapshot()); // from here on it is in RocksDB's memory
+        byte[] large = randomBytes(4 << 20); // more than a flush frees
+        try (DataDirectory locked = DataDirectory.lock(dataDir);
+                RocksHandle rocks = RocksHandle.open(locked, OPTIONS)) {
+            RocksStore database = rocks.use(open -> open);
+            database.writeWithoutWal(put(key, large));
+            database.release(database.snapshot()); // drains the write buffer into the memtable
             disk.fillUpTo(0);
             assertThatThrownBy(database::flush).hasMessageContaining("No space left");
-            disk.makeRoom();
+            disk.freeSpace();
 
             database.flush();
 
@@ -213,48 +212,50 @@ final class DiskFullTest {
         }
     }
 
-    /** A read in order needs them there; the refusal that it meets must not outlast its cause. */
+    /**
+     * A snapshot read drains the write buffer. A drain that fails on a full disk must be retryable.
+     */
     @Test
-    void takesRecordsOverOnceThereIsSpaceAgainAlsoIfAReadWasRefused() throws Exception {
-        Bytes waiting = key(1);
+    void retriesFailedDrainAfterSpaceIsFreed() throws Exception {
+        Bytes buffered = key(1);
         byte[] small = randomBytes(10);
-        try (DataDirectory held = DataDirectory.lock(folder);
-                RocksHandle live = RocksHandle.open(held, OPTIONS)) {
-            RocksStore database = live.use(open -> open);
-            database.writeUnlogged(put(key(0), randomBytes(4 << 20)));
-            database.release(database.snapshot()); // from here on it is in RocksDB's memory
+        try (DataDirectory locked = DataDirectory.lock(dataDir);
+                RocksHandle rocks = RocksHandle.open(locked, OPTIONS)) {
+            RocksStore database = rocks.use(open -> open);
+            database.writeWithoutWal(put(key(0), randomBytes(4 << 20)));
+            database.release(database.snapshot()); // drains the write buffer into the memtable
             disk.fillUpTo(0);
             assertThatThrownBy(database::flush).hasMessageContaining("No space left");
-            database.writeUnlogged(put(waiting, small));
+            database.writeWithoutWal(put(buffered, small));
             assertThatThrownBy(database::snapshot).hasMessageContaining("disk full");
-            disk.makeRoom();
+            disk.freeSpace();
 
-            database.writeUnlogged(put(key(2), small));
+            database.writeWithoutWal(put(key(2), small));
             database.flush();
 
-            assertThat(database.getFlushed(ColumnFamily.RAW, waiting.unsafeArray()))
+            assertThat(database.getFlushed(ColumnFamily.RAW, buffered.unsafeArray()))
                     .isEqualTo(small);
         }
     }
 
     private static WriteSet put(Bytes key, byte[] value) {
-        WriteSet effects = new WriteSet();
-        effects.add(new Mutation(ColumnFamily.RAW, key, value));
-        return effects;
+        WriteSet writes = new WriteSet();
+        writes.add(new Mutation(ColumnFamily.RAW, key, value));
+        return writes;
     }
 
     @Test
-    void saysThatTheDiskIsFullWhenAStoreCannotBeCreated() throws Exception {
+    void failsToCreateStoreOnFullDisk() throws Exception {
         disk.fillUpTo(0);
-        assertThatThrownBy(() -> StorageEngine.open(folder, OPTIONS))
+        assertThatThrownBy(() -> StorageEngine.open(dataDir, OPTIONS))
                 .isInstanceOf(DataDirectoryUnusableException.class)
-                .hasMessageContaining(folder.toString());
-        disk.makeRoom();
-        StorageEngine.open(folder, OPTIONS).close();
+                .hasMessageContaining(dataDir.toString());
+        disk.freeSpace();
+        StorageEngine.open(dataDir, OPTIONS).close();
     }
 
     private void assertSuspended(StorageEngine engine) {
-        String message = "data directory %s is not writable: disk full".formatted(folder);
+        String message = "data directory %s is not writable: disk full".formatted(dataDir);
         assertThat(write(engine, 10))
                 .isInstanceOf(NotWritableException.class)
                 .hasMessageStartingWith(message)
@@ -267,11 +268,11 @@ final class DiskFullTest {
         assertThat(engine.replicas().notWritableReason()).isEqualTo("disk full");
     }
 
-    private Throwable writeUntilRefused(StorageEngine engine, int valueBytes) {
+    private Throwable writeUntilFailure(StorageEngine engine, int valueBytes) {
         while (true) {
-            Throwable refusal = write(engine, valueBytes);
-            if (refusal != null) {
-                return refusal;
+            Throwable failure = write(engine, valueBytes);
+            if (failure != null) {
+                return failure;
             }
         }
     }
@@ -279,22 +280,22 @@ final class DiskFullTest {
     private @Nullable Throwable write(StorageEngine engine, int valueBytes) {
         Bytes key = key(written);
         Bytes value = Bytes.wrap(randomBytes(valueBytes));
-        Throwable refusal =
-                catchThrowable(() -> EngineTest.write(engine, batch -> batch.put(key, value)));
-        if (refusal == null) {
+        Throwable failure =
+                catchThrowable(() -> EngineFixture.write(engine, batch -> batch.put(key, value)));
+        if (failure == null) {
             written++;
         }
-        return refusal;
+        return failure;
     }
 
-    /** They do not compress. */
+    /** Returns incompressible bytes. */
     private byte[] randomBytes(int count) {
         byte[] bytes = new byte[count];
         random.nextBytes(bytes);
         return bytes;
     }
 
-    private void assertHoldsAll(StorageEngine engine) {
+    private void assertAcknowledgedWritesPresent(StorageEngine engine) {
         for (int i = 0; i < written; i++) {
             assertThat(engine.get(key(i))).as("key %d of %d", i, written).isNotNull();
         }

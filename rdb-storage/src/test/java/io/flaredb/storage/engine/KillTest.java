@@ -4,9 +4,9 @@ import static java.util.Objects.requireNonNull;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.storage.ChildProcess;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.WriterProcess;
 import io.flaredb.storage.cas.CasValue;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
@@ -19,12 +19,12 @@ final class KillTest {
 
     @Test
     @Timeout(120)
-    void findsEveryAcknowledgedWriteAfterKillMinusNine() throws Exception {
+    void acknowledgedWritesSurviveSigkill() throws Exception {
         long last = 0;
-        try (ChildProcess child = ChildProcess.writingTo(dir, temp)) {
+        try (WriterProcess child = WriterProcess.writingTo(dir, temp)) {
             while (last < 200) {
                 Long acknowledged = child.acknowledged();
-                assertThat(acknowledged).as("answer after %d", last).isEqualTo(last + 1);
+                assertThat(acknowledged).as("acknowledgement after %d", last).isEqualTo(last + 1);
                 last++;
             }
             child.kill();

@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.DataDirectoryInUseException;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -23,17 +23,17 @@ import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-final class LifecycleTest extends EngineTest {
+final class LifecycleTest extends EngineFixture {
     private static final Bytes KEY = Bytes.utf8("k");
 
     @Test
-    void closesTwice() {
+    void closeIsIdempotent() {
         engine.close();
         engine.close();
     }
 
     @Test
-    void leavesTheFolderToItsNextOwnerWhenClosedAgain() {
+    void secondCloseDoesNotReleaseAnotherEnginesLock() {
         engine.close();
         try (StorageEngine next = StorageEngine.open(dir, SMALL)) {
             engine.close();
@@ -44,10 +44,10 @@ final class LifecycleTest extends EngineTest {
     }
 
     @Test
-    void saysThatItsFolderWasDeleted() throws IOException {
-        Path folder = dir.resolve("doomed");
-        try (StorageEngine doomed = StorageEngine.open(folder, SMALL)) {
-            try (Stream<Path> tree = Files.walk(folder)) {
+    void reportsDeletedDataDirectory() throws IOException {
+        Path directory = dir.resolve("doomed");
+        try (StorageEngine doomed = StorageEngine.open(directory, SMALL)) {
+            try (Stream<Path> tree = Files.walk(directory)) {
                 tree.sorted(Comparator.reverseOrder()).forEach(file -> file.toFile().delete());
             }
             await().untilAsserted(() ->
@@ -57,7 +57,7 @@ final class LifecycleTest extends EngineTest {
     }
 
     @Test
-    void refusesEveryUseAfterTheClose() {
+    void rejectsAllOperationsAfterClose() {
         StorageBatch batch = engine.newBatch(REGION);
         at(batch, 1).put(KEY, KEY);
         engine.close();
@@ -78,7 +78,7 @@ final class LifecycleTest extends EngineTest {
 
     @Test
     @Timeout(60)
-    void waitsForReadsThatAreRunning() throws Exception {
+    void closeWaitsForReadsInFlight() throws Exception {
         for (int i = 0; i < 100; i++) {
             put("k" + i, "v");
         }
@@ -90,7 +90,7 @@ final class LifecycleTest extends EngineTest {
                 all.add(threads.submit(() -> readUntilClosed(reading)));
             }
             reading.await();
-            engine.close(); // freed memory under a reader would kill the process
+            engine.close(); // freeing memory that a reader uses would crash the JVM
         }
         for (Future<?> reader : all) {
             reader.get();

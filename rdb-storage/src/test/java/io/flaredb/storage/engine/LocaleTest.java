@@ -15,7 +15,7 @@ import org.junit.jupiter.api.parallel.Isolated;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-@Isolated("the language is the process's")
+@Isolated("changes the JVM's default locale")
 class LocaleTest {
     private static final RegionId REGION = new RegionId(1);
 
@@ -29,7 +29,7 @@ class LocaleTest {
 
     @ParameterizedTest
     @EnumSource
-    void opensWhatWasWrittenUnderALanguageWithDigitsOfItsOwn(RaftLogEngine logEngine) {
+    void opensStoreCreatedInLocaleWithNonAsciiDigits(RaftLogEngine logEngine) {
         Locale.setDefault(Locale.of("fa", "IR"));
         assertThat("%d".formatted(1)).isNotEqualTo("1");
         try (StorageEngine engine = open(logEngine)) {

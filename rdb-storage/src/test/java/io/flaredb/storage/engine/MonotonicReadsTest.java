@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasEntry;
@@ -24,34 +24,35 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /**
- * Two regions are written, each by a thread of its own, while others read by all methods there are,
- * and a third region is emptied again and again. Every value has the number of its batch, so a read
- * can tell whether it is older than what was written, or read by anyone, before it began.
+ * Checks that reads are never stale. Two threads each write one region, other threads use every
+ * read method, and a third region is destroyed repeatedly. Each value contains its batch number, so
+ * a read can be compared with the writes and reads that completed before it started.
  */
-final class MonotonicReadsTest extends EngineTest {
+final class MonotonicReadsTest extends EngineFixture {
     private static final RegionId[] REGIONS = {new RegionId(7), new RegionId(8)};
-    private static final RegionId EMPTIED = new RegionId(9);
-    private static final KeyRange NOBODYS = new KeyRange(Bytes.utf8("x"), Bytes.utf8("y"));
-    private static final int KEYS = 24; // of each region and kind
+    private static final RegionId DESTROYED = new RegionId(9);
+    private static final KeyRange UNUSED_RANGE = new KeyRange(Bytes.utf8("x"), Bytes.utf8("y"));
+    private static final int KEYS = 24; // per region and key space
     private static final int BATCHES = 4_000;
     private static final int READERS = 3;
-    private static final int TOO_LARGE = 300; // to be kept by the cache
+    private static final int TOO_LARGE = 300; // exceeds the row cache's entry size
 
     private final long seed = new Random().nextLong();
-    private final Part[] parts = {new Part(0), new Part(1)};
+    private final RegionWorkload[] workloads = {new RegionWorkload(0), new RegionWorkload(1)};
     private final AtomicBoolean written = new AtomicBoolean();
 
-    /** The records of one region: first the raw ones, then those with versions. */
-    private final class Part {
+    /** The keys of one region: the raw keys, followed by the CAS keys. */
+    private final class RegionWorkload {
         private final int number;
-        // By record: the number of the batch that changed it last, twice, plus one if it is there.
+        // The state of each key: twice the number of the last batch that changed it, plus 1 if it
+        // exists.
         private final AtomicLongArray begun = new AtomicLongArray(2 * KEYS);
         private final AtomicLongArray committed = new AtomicLongArray(2 * KEYS);
         private final AtomicLongArray seen = new AtomicLongArray(2 * KEYS); // by any reader
-        private final long[] versions = new long[2 * KEYS]; // the writer's own
-        private long index; // the writer's own
+        private final long[] versions = new long[2 * KEYS]; // writer only
+        private long index; // writer only
 
-        Part(int number) {
+        RegionWorkload(int number) {
             this.number = number;
         }
 
@@ -122,7 +123,7 @@ final class MonotonicReadsTest extends EngineTest {
                         inMemory ? engine.getVersionedFromMemory(key) : engine.getVersioned(key);
                 value = found == null ? null : found.value();
             }
-            if (value != null || !inMemory) { // else it may only have to be read from disk
+            if (value != null || !inMemory) { // a null memory-only read is inconclusive
                 check("get", i, floor, value);
             }
         }
@@ -152,42 +153,42 @@ final class MonotonicReadsTest extends EngineTest {
             return Integer.parseInt(text.substring(text.length() - 2));
         }
 
-        /** What a read that begins now must not be behind, as a record's state. */
+        /** Returns the oldest state that a read starting now may return. */
         private long floor(int i) {
             return Math.max(seen.get(i), committed.get(i));
         }
 
-        private void check(String how, int i, long floor, @Nullable Bytes value) {
+        private void check(String operation, int i, long floor, @Nullable Bytes value) {
             long newest = begun.get(i);
-            String what =
+            String description =
                     "%s of record %d of region %d, at least %d, at most %d, seed %d"
-                            .formatted(how, i, number, floor, newest, seed);
+                            .formatted(operation, i, number, floor, newest, seed);
             if (value == null) {
-                boolean wasThere = floor % 2 == 1;
-                assertThat(wasThere && newest == floor).as(what + ": absent").isFalse();
+                boolean existed = floor % 2 == 1;
+                assertThat(existed && newest == floor).as(description + ": absent").isFalse();
                 return;
             }
             String text = new String(value.unsafeArray(), UTF_8);
             long state = 2 * Long.parseLong(text.substring(0, text.indexOf('-'))) + 1;
-            assertThat(state).as(what).isBetween(floor, newest | 1);
+            assertThat(state).as(description).isBetween(floor, newest | 1);
             seen.accumulateAndGet(i, state, Math::max);
         }
     }
 
     @Test
     @Timeout(120)
-    void noReadIsBehindOneThatEndedBeforeNorBehindAWrite() throws Exception {
+    void readsAreNeverOlderThanCompletedReadsOrWrites() throws Exception {
         System.out.println("seed " + seed);
         Random seeds = new Random(seed);
         List<Future<?>> readers = new ArrayList<>();
         try (ExecutorService threads = Executors.newCachedThreadPool()) {
             List<Future<?>> writers = new ArrayList<>();
-            for (Part part : parts) {
+            for (RegionWorkload workload : workloads) {
                 Random random = new Random(seeds.nextLong());
                 writers.add(
                         threads.submit(() -> {
                             for (long number = 1; number <= BATCHES; number++) {
-                                part.write(random, number);
+                                workload.write(random, number);
                             }
                         }));
             }
@@ -196,14 +197,14 @@ final class MonotonicReadsTest extends EngineTest {
                 readers.add(
                         threads.submit(() -> {
                             while (!written.get()) {
-                                parts[random.nextInt(parts.length)].read(random);
+                                workloads[random.nextInt(workloads.length)].read(random);
                             }
                         }));
             }
             readers.add(
                     threads.submit(() -> {
                         while (!written.get()) {
-                            engine.replicas().destroy(EMPTIED, NOBODYS);
+                            engine.replicas().destroy(DESTROYED, UNUSED_RANGE);
                         }
                     }));
             try {
@@ -217,9 +218,9 @@ final class MonotonicReadsTest extends EngineTest {
         for (Future<?> reader : readers) {
             reader.get();
         }
-        for (Part part : parts) {
+        for (RegionWorkload workload : workloads) {
             for (int i = 0; i < 2 * KEYS; i++) {
-                part.get(new Random(seed), i);
+                workload.get(new Random(seed), i);
             }
         }
     }

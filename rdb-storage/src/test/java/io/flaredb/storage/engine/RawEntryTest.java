@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.storage.BatchPage;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasValue;
 import java.util.List;
@@ -14,24 +14,24 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-final class RawEntryTest extends EngineTest {
+final class RawEntryTest extends EngineFixture {
     private static final Bytes KEY = Bytes.utf8("k");
     private static final Bytes VALUE = Bytes.utf8("v");
 
     @Test
-    void getsWhatWasPut() {
+    void getReturnsWrittenValue() {
         engine.put(KEY, VALUE);
         assertThat(engine.get(KEY)).isEqualTo(VALUE);
     }
 
     @Test
-    void answersNullForAnAbsentKey() {
+    void returnsNullForAbsentKey() {
         assertThat(engine.get(KEY)).isNull();
         assertThat(engine.getVersioned(KEY)).isNull();
     }
 
     @Test
-    void letsTheLastWriterWin() {
+    void lastWriteWins() {
         put("k", "first");
         put("k", "second");
         assertThat(engine.get(KEY)).isEqualTo(Bytes.utf8("second"));
@@ -46,14 +46,14 @@ final class RawEntryTest extends EngineTest {
     }
 
     @Test
-    void keepsAnEmptyValueApartFromNoValue() {
+    void distinguishesEmptyValueFromAbsentKey() {
         put("k", "");
         reopen();
         assertThat(engine.get(KEY)).isEqualTo(Bytes.EMPTY);
     }
 
     @Test
-    void keepsTheLaterOfTwoEntriesWithOneKey() {
+    void lastDuplicateKeyInPutAllWins() {
         write(batch ->
                 batch.putAll(
                         List.of(
@@ -65,7 +65,7 @@ final class RawEntryTest extends EngineTest {
     }
 
     @Test
-    void getsTheKeysThatExistInTheAskedOrder() {
+    void getAllReturnsExistingKeysInRequestOrder() {
         put("a", "1");
         put("c", "3");
         assertThat(engine.getAll(keys("c", "b", "a"), 100))
@@ -74,7 +74,7 @@ final class RawEntryTest extends EngineTest {
     }
 
     @Test
-    void stopsABatchGetBeforeTheRecordThatExceedsTheBytes() {
+    void getAllStopsAtByteLimit() {
         put("a", "123");
         put("c", "456");
         assertThat(engine.getAll(keys("a", "b", "c"), 8).keysDone()).isEqualTo(3);
@@ -85,7 +85,7 @@ final class RawEntryTest extends EngineTest {
     }
 
     @Test
-    void holdsKeysAndValuesOfTheLargestSize() {
+    void storesMaximumSizeKeyAndValue() {
         Bytes key = Bytes.wrap(new byte[SizeLimits.MAX_KEY_BYTES]);
         Bytes value = Bytes.wrap(new byte[SizeLimits.MAX_VALUE_BYTES]);
         write(batch -> batch.put(key, value));
@@ -96,35 +96,35 @@ final class RawEntryTest extends EngineTest {
     }
 
     @Test
-    void refusesAKeyOneByteTooLong() {
+    void rejectsOversizedKey() {
         Bytes key = Bytes.wrap(new byte[SizeLimits.MAX_KEY_BYTES + 1]);
-        assertRefused(batch -> batch.put(key, VALUE), "key is 4097 bytes; the maximum is 4096");
-        assertRefused(batch -> batch.delete(key), "key is 4097 bytes; the maximum is 4096");
-        assertRefused(
+        assertRejected(batch -> batch.put(key, VALUE), "key is 4097 bytes; the maximum is 4096");
+        assertRejected(batch -> batch.delete(key), "key is 4097 bytes; the maximum is 4096");
+        assertRejected(
                 batch -> batch.compareAndSwap(key, 0, VALUE),
                 "key is 4097 bytes; the maximum is 4096");
-        assertRefused(
+        assertRejected(
                 batch -> batch.compareAndDelete(key, 0), "key is 4097 bytes; the maximum is 4096");
     }
 
     @Test
-    void refusesAnEmptyKey() {
-        assertRefused(
+    void rejectsEmptyKey() {
+        assertRejected(
                 batch -> batch.put(Bytes.EMPTY, VALUE),
                 "key is empty; it must be between 1 and 4096 bytes");
     }
 
     @Test
-    void refusesAValueOneByteTooLong() {
+    void rejectsOversizedValue() {
         Bytes value = Bytes.wrap(new byte[SizeLimits.MAX_VALUE_BYTES + 1]);
         String problem = "value is 4194305 bytes; the maximum is 4194304";
-        assertRefused(batch -> batch.put(KEY, value), problem);
-        assertRefused(batch -> batch.compareAndSwap(KEY, 0, value), problem);
+        assertRejected(batch -> batch.put(KEY, value), problem);
+        assertRejected(batch -> batch.compareAndSwap(KEY, 0, value), problem);
     }
 
     @Test
-    void putsNoneOfTheEntriesIfOneIsRefused() {
-        assertRefused(
+    void putAllWritesNothingIfOneEntryIsInvalid() {
+        assertRejected(
                 batch ->
                         batch.putAll(
                                 List.of(
@@ -142,7 +142,7 @@ final class RawEntryTest extends EngineTest {
         return new RawEntry(Bytes.utf8(key), Bytes.utf8(value));
     }
 
-    private void assertRefused(Consumer<StorageBatch> writes, String problem) {
+    private void assertRejected(Consumer<StorageBatch> writes, String problem) {
         assertThatThrownBy(() -> write(writes))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage(problem);

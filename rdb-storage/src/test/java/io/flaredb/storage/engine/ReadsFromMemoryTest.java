@@ -3,17 +3,17 @@ package io.flaredb.storage.engine;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.cas.CasValue;
 import org.junit.jupiter.api.Test;
 import org.rocksdb.RocksDBException;
 
-/** Reads that may not wait for a disk, of records whose tables nothing has looked into yet. */
-final class ReadsFromMemoryTest extends EngineTest {
+/** Tests memory-only reads of entries whose SST files are not cached yet. */
+final class ReadsFromMemoryTest extends EngineFixture {
     private static final int RECORDS = 1_000;
 
     @Test
-    void whatMemoryDoesNotHaveIsNotMadeUp() throws RocksDBException {
+    void returnsNullForUncachedEntries() throws RocksDBException {
         for (int i = 0; i < RECORDS; i++) {
             put("k" + i, "v" + i);
             swap("k" + i, 0, "v" + i);
@@ -28,7 +28,9 @@ final class ReadsFromMemoryTest extends EngineTest {
             assertThat(engine.getFromMemory(absent)).isNull();
             assertThat(engine.getVersionedFromMemory(absent)).isNull();
         }
-        assertThat(engine.get(Bytes.utf8("k0-"))).as("nor remembered").isNull();
+        assertThat(engine.get(Bytes.utf8("k0-")))
+                .as("a spurious value must not be cached")
+                .isNull();
         for (int i = 0; i < RECORDS; i++) {
             Bytes key = Bytes.utf8("k" + i);
             CasValue versioned = new CasValue(1, Bytes.utf8("v" + i));
@@ -40,7 +42,7 @@ final class ReadsFromMemoryTest extends EngineTest {
     }
 
     @Test
-    void anEmptyValueIsFoundOneWayOrTheOther() throws RocksDBException {
+    void emptyValueIsFoundByDiskRead() throws RocksDBException {
         put("k", "");
         compactAndReopen();
 

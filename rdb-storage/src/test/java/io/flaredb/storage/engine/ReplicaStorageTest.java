@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.DirectoryCopy;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasValue;
@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-class ReplicaStorageTest extends EngineTest {
+class ReplicaStorageTest extends EngineFixture {
     private void applyInMemory(long index, String key, String value) {
         try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
             at(batch, index).put(Bytes.utf8(key), Bytes.utf8(value));
@@ -29,14 +29,14 @@ class ReplicaStorageTest extends EngineTest {
     }
 
     @Test
-    void readsWhatIsOnlyInMemory() {
+    void readsUnflushedWrites() {
         applyInMemory(3, "a", "1");
         assertThat(engine.get(Bytes.utf8("a"))).isEqualTo(Bytes.utf8("1"));
         assertThat(engine.appliedIndex(REGION)).isEqualTo(3);
     }
 
     @Test
-    void knowsHowMuchACrashWouldLeave() {
+    void tracksFlushedIndex() {
         applyInMemory(3, "a", "1");
         assertThat(engine.replicas().flushedIndex(REGION)).isZero();
         engine.replicas().flush();
@@ -50,10 +50,10 @@ class ReplicaStorageTest extends EngineTest {
     }
 
     @Test
-    void doesNotFlushAgainWhatWasFlushedWhileItWaited() {
+    void skipsFlushCoveredByConcurrentFlush() {
         applyInMemory(3, "a", "1");
         Thread late = new Thread(() -> engine.replicas().flush(REGION, 3));
-        synchronized (engine.replicas().flushing) {
+        synchronized (engine.replicas().flushLock) {
             late.start();
             await().until(() -> late.getState() == Thread.State.BLOCKED);
             engine.replicas().flush();
@@ -64,7 +64,7 @@ class ReplicaStorageTest extends EngineTest {
     }
 
     @Test
-    void aCleanCloseLosesNothing() {
+    void closePersistsUnflushedWrites() {
         applyInMemory(3, "a", "1");
         reopen();
         assertThat(engine.get(Bytes.utf8("a"))).isEqualTo(Bytes.utf8("1"));
@@ -72,7 +72,7 @@ class ReplicaStorageTest extends EngineTest {
     }
 
     @Test
-    void batchesOfTwoRegionsMayBeOpenTogether() {
+    void allowsConcurrentBatchesForDifferentRegions() {
         RegionId other = new RegionId(8);
         try (StorageBatch one = engine.replicas().newBatch(REGION);
                 StorageBatch two = engine.replicas().newBatch(other)) {
@@ -86,7 +86,7 @@ class ReplicaStorageTest extends EngineTest {
     }
 
     @Test
-    void removesAllThatIsKnownOfARegion() {
+    void removeRegionResetsAppliedIndex() {
         engine.putRegion(REGION, new byte[] {1});
         applyInMemory(3, "a", "1");
         engine.removeRegion(REGION);
@@ -95,7 +95,7 @@ class ReplicaStorageTest extends EngineTest {
 
     @ParameterizedTest
     @EnumSource
-    void aKilledProcessLosesNoEntryAndItsRecordsFitTheirIndex(RaftLogEngine logEngine)
+    void sigkillLosesNoLogEntryAndDataMatchesAppliedIndex(RaftLogEngine logEngine)
             throws Exception {
         engine.close();
         DirectoryCopy.delete(dir);
@@ -107,24 +107,24 @@ class ReplicaStorageTest extends EngineTest {
         }
     }
 
-    /** Lets a process write until it says that entry {@code enough} is logged. */
-    private long killedAfter(int term, long enough) throws IOException {
-        Process writer = start(ReplicatedWrites.class, dir.toString(), Integer.toString(term));
-        try (BufferedReader said = writer.inputReader()) {
+    /** Runs a writer process and kills it after it has acknowledged entry {@code minIndex}. */
+    private long killedAfter(int term, long minIndex) throws IOException {
+        Process writer = start(ReplicaWriterProcess.class, dir.toString(), Integer.toString(term));
+        try (BufferedReader stdout = writer.inputReader()) {
             long last = 0;
             boolean voted = false;
-            for (String line = said.readLine(); line != null; line = said.readLine()) {
+            for (String line = stdout.readLine(); line != null; line = stdout.readLine()) {
                 voted |= line.equals("vote " + term);
                 if (line.startsWith("entry ")) {
                     last = Long.parseLong(line.substring("entry ".length()));
                 }
-                if (last >= enough) {
-                    // By its handle: the process's own method would close the pipe unread.
+                if (last >= minIndex) {
+                    // Use the handle, because Process.destroyForcibly would close the unread pipe.
                     writer.toHandle().destroyForcibly();
                 }
             }
             assertThat(voted).isTrue();
-            assertThat(last).isGreaterThanOrEqualTo(enough);
+            assertThat(last).isGreaterThanOrEqualTo(minIndex);
             return last;
         } finally {
             writer.destroyForcibly().onExit().join();
@@ -137,10 +137,10 @@ class ReplicaStorageTest extends EngineTest {
         assertThat(log.hardState()).isEqualTo(new HardState(term, "voted"));
         assertThat(log.lastIndex()).isGreaterThanOrEqualTo(acknowledged);
         assertThat(engine.appliedIndex(REGION) % 2).isZero();
-        long applied = ReplicatedWrites.applied(engine.appliedIndex(REGION));
+        long applied = ReplicaWriterProcess.applied(engine.appliedIndex(REGION));
         Bytes value = applied == 0 ? null : Bytes.utf8(Long.toString(applied));
-        assertThat(engine.get(ReplicatedWrites.RAW_KEY)).isEqualTo(value);
-        assertThat(engine.getVersioned(ReplicatedWrites.CAS_KEY))
+        assertThat(engine.get(ReplicaWriterProcess.RAW_KEY)).isEqualTo(value);
+        assertThat(engine.getVersioned(ReplicaWriterProcess.CAS_KEY))
                 .isEqualTo(value == null ? null : new CasValue(applied, value));
         assertThat(log.firstIndex()).isLessThanOrEqualTo(applied + 1);
         engine.close();

@@ -7,7 +7,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.storage.CountPage;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cas.CasEntry;
@@ -20,7 +20,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-final class ScanTest extends EngineTest {
+final class ScanTest extends EngineFixture {
     private static final long NO_BYTE_LIMIT = Long.MAX_VALUE;
 
     @Test
@@ -40,7 +40,7 @@ final class ScanTest extends EngineTest {
     }
 
     @Test
-    void readsTheStartButNotTheEndOfARange() {
+    void includesStartAndExcludesEnd() {
         putAll("a", "b", "c", "d");
         assertThat(keys(range("b", "d"))).containsExactly("b", "c");
         assertThat(keys(range("", "c"))).containsExactly("a", "b");
@@ -57,7 +57,7 @@ final class ScanTest extends EngineTest {
     }
 
     @Test
-    void stopsAtTheLimitAndSaysWhereToGoOn() {
+    void stopsAtLimitAndReturnsResumeKey() {
         putAll("a", "b", "c");
         ScanPage<RawEntry> page = engine.scan(KeyRange.ALL, 2, NO_BYTE_LIMIT);
         assertThat(page.entries()).extracting(e -> e.key().utf8()).containsExactly("a", "b");
@@ -67,7 +67,7 @@ final class ScanTest extends EngineTest {
     }
 
     @Test
-    void stopsBeforeTheEntryThatExceedsTheBytes() {
+    void stopsAtByteLimit() {
         putAll("a", "b", "c"); // 1 + 3 bytes each
         assertThat(engine.scan(KeyRange.ALL, 10, 8).resumeKey()).isEqualTo(Bytes.utf8("c"));
         assertThat(engine.scan(KeyRange.ALL, 10, 7).resumeKey()).isEqualTo(Bytes.utf8("b"));
@@ -75,7 +75,7 @@ final class ScanTest extends EngineTest {
     }
 
     @Test
-    void returnsOneEntryHoweverLargeItIs() {
+    void returnsFirstEntryEvenAboveByteLimit() {
         putAll("a", "b");
         ScanPage<RawEntry> page = engine.scan(KeyRange.ALL, 10, 0);
         assertThat(page.entries()).hasSize(1);
@@ -83,7 +83,7 @@ final class ScanTest extends EngineTest {
     }
 
     @Test
-    void refusesALimitBelowOne() {
+    void rejectsLimitBelowOne() {
         assertThatThrownBy(() -> engine.scan(KeyRange.ALL, 0, 1))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessage("scan limit is 0: must be at least 1");
@@ -127,8 +127,8 @@ final class ScanTest extends EngineTest {
             Set<Bytes> seen = new HashSet<>();
             while (seen.size() < 200) {
                 assertThat(writer).isNotCompletedExceptionally();
-                seen.add(ofOneMoment(engine.scan(KeyRange.ALL, 10, NO_BYTE_LIMIT).entries()));
-                seen.add(ofOneMoment(engine.getAll(both, NO_BYTE_LIMIT).entries()));
+                seen.add(assertSameValue(engine.scan(KeyRange.ALL, 10, NO_BYTE_LIMIT).entries()));
+                seen.add(assertSameValue(engine.getAll(both, NO_BYTE_LIMIT).entries()));
             }
         } finally {
             done.set(true);
@@ -227,7 +227,7 @@ final class ScanTest extends EngineTest {
                 .isEqualTo(last);
     }
 
-    private static Bytes ofOneMoment(List<RawEntry> entries) {
+    private static Bytes assertSameValue(List<RawEntry> entries) {
         assertThat(entries).hasSize(2);
         assertThat(entries.get(0).value()).isEqualTo(entries.get(1).value());
         return entries.get(0).value();

@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasValue;
@@ -17,7 +17,7 @@ import java.time.Duration;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Test;
 
-final class StorageBatchTest extends EngineTest {
+final class StorageBatchTest extends EngineFixture {
     private static final Bytes KEY = Bytes.utf8("k");
     private static final Bytes VALUE = Bytes.utf8("v");
 
@@ -37,7 +37,7 @@ final class StorageBatchTest extends EngineTest {
     }
 
     @Test
-    void leavesNoTraceWithoutACommit() {
+    void discardsUncommittedBatch() {
         swap("k", 0, "old");
         try (StorageBatch batch = engine.newBatch(REGION)) {
             at(batch, 2).put(KEY, VALUE);
@@ -50,10 +50,10 @@ final class StorageBatchTest extends EngineTest {
     }
 
     @Test
-    void keepsWhatItWroteOverAReopen() {
+    void committedWritesSurviveReopen() {
         put("raw", "1");
         swap("k", 0, "a");
-        swapOut("k", 1);
+        compareAndDelete("k", 1);
         swap("k", 0, "b");
         reopen();
         assertThat(engine.get(Bytes.utf8("raw"))).isEqualTo(Bytes.utf8("1"));
@@ -63,7 +63,7 @@ final class StorageBatchTest extends EngineTest {
     }
 
     @Test
-    void goesOnAfterAConflict() {
+    void isUsableAfterConflict() {
         try (StorageBatch batch = engine.newBatch(REGION)) {
             at(batch, 1).compareAndSwap(KEY, 9, VALUE);
             at(batch, 2).put(KEY, VALUE);
@@ -75,7 +75,7 @@ final class StorageBatchTest extends EngineTest {
     }
 
     @Test
-    void isUsableAfterARefusedCommand() {
+    void isUsableAfterRejectedWrite() {
         try (StorageBatch batch = engine.newBatch(REGION)) {
             at(batch, 1).put(KEY, VALUE);
             assertThatThrownBy(() -> batch.delete(Bytes.EMPTY))
@@ -88,7 +88,7 @@ final class StorageBatchTest extends EngineTest {
     }
 
     @Test
-    void refusesACommandThatIsAppliedAlready() {
+    void rejectsAlreadyAppliedIndex() {
         put("k", "v");
         try (StorageBatch batch = engine.newBatch(REGION)) {
             assertThatThrownBy(() -> at(batch, 1).put(KEY, VALUE))
@@ -132,7 +132,7 @@ final class StorageBatchTest extends EngineTest {
     }
 
     @Test
-    void countsEachRegionOnItsOwn() {
+    void tracksApplyStatePerRegion() {
         RegionId other = new RegionId(8);
         try (StorageBatch batch = engine.newBatch(REGION)) {
             at(batch, 4).compareAndSwap(KEY, 0, VALUE);
@@ -162,7 +162,7 @@ final class StorageBatchTest extends EngineTest {
     }
 
     @Test
-    void refusesASecondBatchOfTheSameThread() {
+    void rejectsSecondBatchOnSameThread() {
         try (StorageBatch batch = engine.newBatch(REGION)) {
             assertThatThrownBy(() -> engine.newBatch(REGION))
                     .isInstanceOf(IllegalStateException.class)
@@ -174,7 +174,7 @@ final class StorageBatchTest extends EngineTest {
     }
 
     @Test
-    void makesOtherWritersWait() throws Exception {
+    void blocksOtherWriters() throws Exception {
         FutureTask<CasOutcome> swap = new FutureTask<>(() -> swap("k", 0, "late"));
         Thread other = Thread.ofPlatform().unstarted(swap);
         try (StorageBatch batch = engine.newBatch(REGION)) {

@@ -4,7 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** Tests the contract of {@link RaftLog} on every engine. */
 @ParameterizedClass
 @EnumSource(RaftLogEngine.class)
-class RaftLogTest extends EngineTest {
+class RaftLogTest extends EngineFixture {
     private final RaftLogEngine logEngine;
 
     RaftLogTest(RaftLogEngine logEngine) {

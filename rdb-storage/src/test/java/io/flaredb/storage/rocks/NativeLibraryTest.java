@@ -8,10 +8,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class NativeLibraryTest {
-    /** Else a server that is told to stop while it starts would go on. */
+    /** Otherwise a server that is interrupted during startup would keep running. */
     @Test
     void isLoadedWithoutLosingAnInterrupt(@TempDir Path temp) throws Exception {
-        Process first = // it is loaded once in a process
+        Process first = // the library loads once per process
                 new ProcessBuilder(
                                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                                 "--enable-native-access=ALL-UNNAMED",
@@ -26,7 +26,7 @@ class NativeLibraryTest {
         assertThat(first.waitFor()).isZero();
     }
 
-    @SuppressWarnings("SystemOut") // the answer
+    @SuppressWarnings("SystemOut") // the parent reads stdout
     public static void main(String[] arguments) {
         Thread.currentThread().interrupt();
         NativeLibrary.require(Path.of("any"));

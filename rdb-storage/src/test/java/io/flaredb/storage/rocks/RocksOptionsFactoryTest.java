@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
@@ -24,10 +24,10 @@ import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteOptions;
 
 class RocksOptionsFactoryTest {
-    /** More than RocksDB by itself slows writes down at, fewer than it stops them at. */
-    private static final int TABLES = 30;
+    /** Between RocksDB's default level 0 thresholds for slowing down and for stopping writes. */
+    private static final int LEVEL_0_FILES = 30;
 
-    /** Far more than RocksDB has room for at once while it slows writes down. */
+    /** Far larger than a write that RocksDB admits without delay during a slowdown. */
     private static final byte[] VALUE = new byte[256 << 10];
 
     private static final int DELETED = 20_000;
@@ -35,66 +35,66 @@ class RocksOptionsFactoryTest {
     @TempDir Path dir;
 
     @Test
-    void neverSlowsDownAWriteThatCannotWait() throws Exception {
-        try (Tuned tuned = new Tuned(EngineTest.SMALL);
-                WriteOptions notWaiting = new WriteOptions().setNoSlowdown(true);
-                FlushOptions flushing = new FlushOptions()) {
-            RocksDB rocks = tuned.rocks;
-            ColumnFamilyHandle raw = tuned.raw;
-            // As if compacting did not keep up.
+    void disablesWriteSlowdowns() throws Exception {
+        try (TestDatabase db = new TestDatabase(EngineFixture.SMALL);
+                WriteOptions noSlowdown = new WriteOptions().setNoSlowdown(true);
+                FlushOptions flushOptions = new FlushOptions()) {
+            RocksDB rocks = db.rocks;
+            ColumnFamilyHandle raw = db.raw;
+            // Simulate a compaction backlog.
             rocks.setOptions(
                     raw,
                     MutableColumnFamilyOptions.builder()
                             .setLevel0FileNumCompactionTrigger(1_000)
                             .build());
-            for (int i = 0; i < TABLES; i++) {
-                rocks.put(raw, notWaiting, new byte[] {(byte) i}, VALUE);
-                rocks.flush(flushing, raw);
+            for (int i = 0; i < LEVEL_0_FILES; i++) {
+                rocks.put(raw, noSlowdown, new byte[] {(byte) i}, VALUE);
+                rocks.flush(flushOptions, raw);
             }
             assertThat(rocks.getProperty(raw, "rocksdb.num-files-at-level0"))
-                    .isEqualTo(Integer.toString(TABLES));
+                    .isEqualTo(Integer.toString(LEVEL_0_FILES));
             assertThat(rocks.getLongProperty("rocksdb.actual-delayed-write-rate")).isZero();
         }
     }
 
-    /** Else each scan would pass them, on a store at rest for ever. */
+    /** Otherwise every scan of an idle store would have to skip the tombstones indefinitely. */
     @Test
-    void getsRidOfDeletedRecordsSoon() throws Exception {
-        try (Tuned tuned = new Tuned(StorageOptions.defaults());
-                FlushOptions flushing = new FlushOptions()) {
-            RocksDB rocks = tuned.rocks;
-            ColumnFamilyHandle raw = tuned.raw;
+    void compactsTombstonesPromptly() throws Exception {
+        try (TestDatabase db = new TestDatabase(StorageOptions.defaults());
+                FlushOptions flushOptions = new FlushOptions()) {
+            RocksDB rocks = db.rocks;
+            ColumnFamilyHandle raw = db.raw;
             for (int i = 0; i < DELETED; i++) {
                 rocks.put(raw, key(i), new byte[1]);
             }
-            rocks.flush(flushing, raw);
+            rocks.flush(flushOptions, raw);
             for (int i = 0; i < DELETED; i++) {
                 rocks.delete(raw, key(i));
             }
-            rocks.flush(flushing, raw);
+            rocks.flush(flushOptions, raw);
 
-            await("the marks to be gone too")
+            await("compaction of the tombstones")
                     .atMost(Duration.ofSeconds(60))
                     .until(() -> rocks.getLongProperty(raw, "rocksdb.live-sst-files-size") == 0);
         }
     }
 
-    /** RocksDB as a store has it, with one column family. */
-    private final class Tuned implements AutoCloseable {
-        final RocksOptionsFactory tuning;
+    /** A RocksDB instance with a store's options and one column family. */
+    private final class TestDatabase implements AutoCloseable {
+        final RocksOptionsFactory factory;
         final RocksDB rocks;
         final ColumnFamilyHandle raw;
 
-        Tuned(StorageOptions options) throws RocksDBException {
-            tuning = new RocksOptionsFactory(options);
+        TestDatabase(StorageOptions options) throws RocksDBException {
+            factory = new RocksOptionsFactory(options);
             List<ColumnFamilyHandle> handles = new ArrayList<>();
             rocks =
                     RocksDB.open(
-                            tuning.database(),
+                            factory.database(),
                             dir.toString(),
                             List.of(
                                     new ColumnFamilyDescriptor(
-                                            ColumnFamily.RAW.nameBytes(), tuning.family())),
+                                            ColumnFamily.RAW.nameBytes(), factory.family())),
                             handles);
             raw = handles.getFirst();
         }
@@ -103,7 +103,7 @@ class RocksOptionsFactoryTest {
         public void close() {
             raw.close();
             rocks.close();
-            tuning.close();
+            factory.close();
         }
     }
 
@@ -112,9 +112,9 @@ class RocksOptionsFactoryTest {
     }
 
     @Test
-    void rocksDbKnowsTheOptionsThatHaveNoSetter() throws Exception {
-        StorageEngine.open(dir, EngineTest.SMALL).close();
-        assertThat(Files.readString(dir.resolve("LOG"))) // of an unknown one it says nothing
+    void appliesOptionsThatHaveNoSetter() throws Exception {
+        StorageEngine.open(dir, EngineFixture.SMALL).close();
+        assertThat(Files.readString(dir.resolve("LOG"))) // RocksDB silently ignores unknown options
                 .contains("track_and_verify_wals_in_manifest: 1")
                 .contains("memtable_insert_with_hint_prefix_extractor: rocksdb.CappedPrefix")
                 .contains("memtable_op_scan_flush_trigger: 20000");

@@ -10,12 +10,12 @@ import org.junit.jupiter.api.Test;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.Status;
 
-/** By a clock of its own, on which each look takes longer than is ever waited after a failure. */
+/** Uses a fake clock that advances by more than the stall timeout on every read. */
 class WriteStallRetryTest {
     private final AtomicLong now = new AtomicLong();
     private final AtomicInteger attempts = new AtomicInteger();
 
-    private WriteStallRetry after(int backgroundErrors) {
+    private WriteStallRetry withErrors(int backgroundErrors) {
         return with(() -> backgroundErrors, true);
     }
 
@@ -23,47 +23,48 @@ class WriteStallRetryTest {
         return new WriteStallRetry(
                 backgroundErrors,
                 () -> hasSpace,
-                () -> now.getAndAdd(2 * WriteStallRetry.AFTER_FAILURE_NANOS));
+                () -> now.getAndAdd(2 * WriteStallRetry.STALL_TIMEOUT_NANOS));
     }
 
-    private void turnedAwayUntil(int last, Status.Code code) throws RocksDBException {
+    private void failUntilAttempt(int last, Status.Code code) throws RocksDBException {
         if (attempts.incrementAndGet() < last) {
             throw new RocksDBException(new Status(code, Status.SubCode.None, "no"));
         }
     }
 
     @Test
-    void waitsWithoutLimitWhileNothingHasFailed() throws Exception {
-        after(0).insist(() -> turnedAwayUntil(5, Status.Code.Incomplete));
+    void retriesIndefinitelyWithoutBackgroundErrors() throws Exception {
+        withErrors(0).retry(() -> failUntilAttempt(5, Status.Code.Incomplete));
         assertThat(attempts).hasValue(5);
     }
 
     @Test
-    void waitsWithoutLimitThoughAFlushHasFailedLongAgo() throws Exception {
-        after(1).insist(() -> turnedAwayUntil(5, Status.Code.Incomplete));
+    void retriesIndefinitelyAfterOldBackgroundError() throws Exception {
+        withErrors(1).retry(() -> failUntilAttempt(5, Status.Code.Incomplete));
         assertThat(attempts).hasValue(5);
     }
 
     @Test
-    void givesUpOnceFlushingOrCompactingHasFailed() {
+    void timesOutAfterNewBackgroundError() {
         AtomicInteger errors = new AtomicInteger(1);
         WriteStallRetry growing = with(errors::getAndIncrement, true);
-        assertThatThrownBy(() -> growing.insist(() -> turnedAwayUntil(5, Status.Code.Incomplete)))
+        assertThatThrownBy(() -> growing.retry(() -> failUntilAttempt(5, Status.Code.Incomplete)))
                 .isInstanceOf(RocksDBException.class);
         assertThat(attempts).hasValue(1);
     }
 
     @Test
-    void givesUpWhereAFlushHasFailedAndThereIsNoSpace() {
+    void timesOutAfterBackgroundErrorOnFullDisk() {
         WriteStallRetry full = with(() -> 1, false);
-        assertThatThrownBy(() -> full.insist(() -> turnedAwayUntil(5, Status.Code.Incomplete)))
+        assertThatThrownBy(() -> full.retry(() -> failUntilAttempt(5, Status.Code.Incomplete)))
                 .isInstanceOf(RocksDBException.class);
         assertThat(attempts).hasValue(1);
     }
 
     @Test
-    void repeatsNoWriteThatFailed() {
-        assertThatThrownBy(() -> after(0).insist(() -> turnedAwayUntil(5, Status.Code.IOError)))
+    void doesNotRetryIoError() {
+        assertThatThrownBy(
+                        () -> withErrors(0).retry(() -> failUntilAttempt(5, Status.Code.IOError)))
                 .isInstanceOf(RocksDBException.class);
         assertThat(attempts).hasValue(1);
     }

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawStore;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasRecord;
@@ -25,7 +25,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Runs against every column family that is declared as replicated, so a new one is covered without
  * changes to snapshots, checksums or replica destruction.
  */
-final class ReplicatedFamiliesTest extends EngineTest {
+final class ReplicatedFamiliesTest extends EngineFixture {
     private static final RegionId NEIGHBOR = new RegionId(8);
     private static final KeyRange RANGE = new KeyRange(Bytes.utf8("b"), Bytes.utf8("d"));
     private static final KeyRange NEIGHBOR_RANGE = new KeyRange(Bytes.utf8("d"), Bytes.EMPTY);

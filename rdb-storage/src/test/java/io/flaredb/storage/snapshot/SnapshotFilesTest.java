@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.cas.CasValue;
@@ -30,9 +30,9 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-class SnapshotFilesTest extends EngineTest {
+class SnapshotFilesTest extends EngineFixture {
     private static final KeyRange B_TO_D = new KeyRange(Bytes.utf8("b"), Bytes.utf8("d"));
-    private static final byte[] NOTE = {1, 2, 3};
+    private static final byte[] METADATA = {1, 2, 3};
 
     @TempDir Path otherDir;
     private StorageEngine other;
@@ -69,8 +69,8 @@ class SnapshotFilesTest extends EngineTest {
     }
 
     private SnapshotFiles exported(KeyRange range) {
-        Path folder = engine.replicas().staging("out");
-        return engine.replicas().export(REGION, range, folder, () -> false);
+        Path directory = engine.replicas().staging("out");
+        return engine.replicas().export(REGION, range, directory, () -> false);
     }
 
     private static List<RawEntry> raw(StorageEngine engine) {
@@ -79,7 +79,7 @@ class SnapshotFilesTest extends EngineTest {
     }
 
     @Test
-    void replacesExactlyTheRegionsRecords() {
+    void installReplacesOnlyTheRegionsData() {
         apply(
                 engine,
                 1,
@@ -98,7 +98,7 @@ class SnapshotFilesTest extends EngineTest {
                 putting("d", "other's"));
         apply(other, 5, swapIn("bb", "old"), swapIn("z", "other's"));
 
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 0, NOTE, () -> {});
+        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
 
         for (int opened = 0; opened < 2; opened++) {
             assertThat(raw(other))
@@ -115,151 +115,153 @@ class SnapshotFilesTest extends EngineTest {
             assertThat(other.applyState(REGION).versionFloor()).isEqualTo(1);
             assertThat(other.replicas().flushedIndex(REGION)).isEqualTo(7);
             assertThat(other.replicas().isInstalling(REGION)).isFalse();
-            assertThat(other.replicas().log(REGION).snapshot()).isEqualTo(NOTE);
+            assertThat(other.replicas().log(REGION).snapshot()).isEqualTo(METADATA);
             other.close();
             other = StorageEngine.open(otherDir, SMALL);
         }
     }
 
     @Test
-    void goesOnFromTheIndexItIsKnownToReach() {
+    void installRaisesAppliedIndexToMinimum() {
         apply(engine, 1, putting("b", "1"));
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 9, NOTE, () -> {});
+        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 9, METADATA, () -> {});
         assertThat(other.appliedIndex(REGION)).isEqualTo(9);
         apply(other, 10, putting("b", "2"));
         assertThat(other.get(Bytes.utf8("b"))).isEqualTo(Bytes.utf8("2"));
     }
 
     @Test
-    void leavesNoVersionFloorOfTheRecordsItReplaces() {
+    void installReplacesVersionFloor() {
         apply(other, 1, swapIn("b", "old"));
         apply(other, 2, batch -> batch.compareAndDelete(Bytes.utf8("b"), 1));
         other.replicas().flush();
         assertThat(other.applyState(REGION).versionFloor()).isEqualTo(1);
         apply(engine, 1, putting("b", "1"));
 
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 1, NOTE, () -> {});
+        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 1, METADATA, () -> {});
 
         for (int opened = 0; opened < 2; opened++) {
             assertThat(other.applyState(REGION).versionFloor()).isZero();
-            assertThat(digest(other)).isEqualTo(digest(engine));
+            assertThat(checksumOf(other)).isEqualTo(checksumOf(engine));
             other.close();
             other = StorageEngine.open(otherDir, SMALL);
         }
     }
 
-    private static RegionChecksum digest(StorageEngine engine) {
+    private static RegionChecksum checksumOf(StorageEngine engine) {
         return engine.replicas()
                 .checksum(REGION, B_TO_D, Canonicalizer.AS_STORED, () -> false, Runnable::run)
                 .join();
     }
 
     @Test
-    void anEmptyRegionIsInstalledToo() {
+    void installsEmptySnapshot() {
         apply(other, 1, putting("b", "old"));
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 3, NOTE, () -> {});
+        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 3, METADATA, () -> {});
         assertThat(other.get(Bytes.utf8("b"))).isNull();
         assertThat(other.appliedIndex(REGION)).isEqualTo(3);
     }
 
     @Test
-    void manyRecordsArriveWhole() {
+    void transfersManyEntriesIntact() {
         for (int i = 0; i < 5_000; i++) {
             apply(engine, 2L * i + 1, putting("c" + i, "v" + i), putting("c" + i + "x", "w"));
         }
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 0, NOTE, () -> {});
+        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
         assertThat(raw(other)).hasSize(10_000).isEqualTo(raw(engine));
     }
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void manyTablesLieWhereTheyStopNoWrites(boolean othersWereThere) throws Exception {
-        if (othersWereThere) {
+    void ingestsManyFilesBelowLevel0(boolean hasOldData) throws Exception {
+        if (hasOldData) {
             apply(other, 1, putting("c0", "old"), putting("c99", "old"));
             other.replicas().flush();
         }
-        List<Path> tables = new ArrayList<>();
+        List<Path> files = new ArrayList<>();
         for (int i = 10; i < 50; i++) {
             apply(engine, i, putting("c" + i, "v"));
             KeyRange one = new KeyRange(Bytes.utf8("c" + i), Bytes.utf8("c" + (i + 1)));
-            Path folder = engine.replicas().staging("out" + i);
-            tables.addAll(
+            Path directory = engine.replicas().staging("out" + i);
+            files.addAll(
                     engine.replicas()
-                            .export(REGION, one, folder, () -> false)
+                            .export(REGION, one, directory, () -> false)
                             .of(ColumnFamily.RAW));
         }
-        assertThat(tables).hasSize(40);
+        assertThat(files).hasSize(40);
 
         SnapshotFiles all =
                 new SnapshotFiles(
-                        ApplyState.NONE.withAppliedIndex(50), Map.of(ColumnFamily.RAW, tables));
-        other.replicas().install(REGION, B_TO_D, all, 0, NOTE, () -> {});
+                        ApplyState.NONE.withAppliedIndex(50), Map.of(ColumnFamily.RAW, files));
+        other.replicas().install(REGION, B_TO_D, all, 0, METADATA, () -> {});
 
         assertThat(raw(other)).isEqualTo(raw(engine));
         other.close();
-        assertThat(tablesBelowLevel0(otherDir)).isGreaterThanOrEqualTo(40); // as they came
+        // the ingested files are not rewritten
+        assertThat(sstFilesBelowLevel0(otherDir)).isGreaterThanOrEqualTo(40);
         other = StorageEngine.open(otherDir, SMALL);
     }
 
     @Test
-    void anExportIsOfOneMoment() {
+    void exportIsPointInTime() {
         apply(engine, 1, putting("b", "1"));
-        SnapshotFiles tables = exported(B_TO_D);
+        SnapshotFiles files = exported(B_TO_D);
         apply(engine, 2, putting("b", "2"));
-        other.replicas().install(REGION, B_TO_D, tables, 0, NOTE, () -> {});
+        other.replicas().install(REGION, B_TO_D, files, 0, METADATA, () -> {});
         assertThat(other.get(Bytes.utf8("b"))).isEqualTo(Bytes.utf8("1"));
         assertThat(other.appliedIndex(REGION)).isEqualTo(1);
     }
 
     @Test
-    void anExportCanBeCancelled() {
+    void exportCanBeCancelled() {
         for (int i = 0; i < 2_000; i++) {
             apply(engine, i + 1, putting("c" + i, "v"));
         }
-        Path folder = engine.replicas().staging("out");
-        assertThatThrownBy(() -> engine.replicas().export(REGION, B_TO_D, folder, () -> true))
+        Path directory = engine.replicas().staging("out");
+        assertThatThrownBy(() -> engine.replicas().export(REGION, B_TO_D, directory, () -> true))
                 .isInstanceOf(CancellationException.class);
     }
 
     @Test
-    void aDigestCanBeCancelled() {
+    void checksumCanBeCancelled() {
         for (int i = 0; i < 2_000; i++) {
             apply(engine, i + 1, putting("c" + i, "v"));
         }
-        AtomicInteger asked = new AtomicInteger();
-        CompletableFuture<RegionChecksum> digest =
+        AtomicInteger polls = new AtomicInteger();
+        CompletableFuture<RegionChecksum> result =
                 engine.replicas()
                         .checksum(
                                 REGION,
                                 B_TO_D,
                                 Canonicalizer.AS_STORED,
-                                () -> asked.incrementAndGet() == 2,
+                                () -> polls.incrementAndGet() == 2,
                                 Runnable::run);
-        assertThat(digest).isCompletedExceptionally();
-        assertThatThrownBy(digest::join).isInstanceOf(CancellationException.class);
+        assertThat(result).isCompletedExceptionally();
+        assertThatThrownBy(result::join).isInstanceOf(CancellationException.class);
     }
 
-    private void installInPart() {
+    private void failInstall() {
         SnapshotFiles lost =
                 new SnapshotFiles(
                         ApplyState.NONE.withAppliedIndex(1),
                         Map.of(ColumnFamily.RAW, List.of(otherDir.resolve("absent.table"))));
-        assertThatThrownBy(() -> other.replicas().install(REGION, B_TO_D, lost, 0, NOTE, () -> {}))
+        assertThatThrownBy(
+                        () -> other.replicas().install(REGION, B_TO_D, lost, 0, METADATA, () -> {}))
                 .isInstanceOf(StorageException.class);
     }
 
     @Test
-    void aRegionThatIsBeingInstalledIsNotExported() {
+    void rejectsExportDuringInstall() {
         apply(other, 1, putting("b", "old"));
-        installInPart();
+        failInstall();
 
-        Path folder = other.replicas().staging("out");
-        assertThatThrownBy(() -> other.replicas().export(REGION, B_TO_D, folder, () -> false))
-                .hasMessage("the records of region 7 are being replaced or removed");
+        Path directory = other.replicas().staging("out");
+        assertThatThrownBy(() -> other.replicas().export(REGION, B_TO_D, directory, () -> false))
+                .hasMessage("the data of region 7 is being replaced or deleted");
     }
 
     @Test
-    void whatElseThereIsToNoteIsNotedBeforeTheInstallationEnds() {
+    void persistsCallerMetadataBeforeInstallCompletes() {
         apply(engine, 1, putting("b", "1"));
         AtomicBoolean installing = new AtomicBoolean();
 
@@ -269,29 +271,29 @@ class SnapshotFilesTest extends EngineTest {
                         B_TO_D,
                         exported(B_TO_D),
                         0,
-                        NOTE,
+                        METADATA,
                         () -> installing.set(other.replicas().isInstalling(REGION)));
 
         assertThat(installing).isTrue();
     }
 
     @Test
-    void anInstallationCutShortIsRememberedAndCanBeRepeated() {
+    void interruptedInstallIsDetectedAndCanBeRetried() {
         apply(engine, 1, putting("b", "1"));
         apply(other, 1, putting("b", "old"));
-        installInPart();
+        failInstall();
         other.close();
         other = StorageEngine.open(otherDir, SMALL);
         assertThat(other.replicas().isInstalling(REGION)).isTrue();
-        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 0, NOTE, () -> {});
+        other.replicas().install(REGION, B_TO_D, exported(B_TO_D), 0, METADATA, () -> {});
         assertThat(other.replicas().isInstalling(REGION)).isFalse();
         assertThat(other.get(Bytes.utf8("b"))).isEqualTo(Bytes.utf8("1"));
     }
 
     @Test
-    void aDestroyedReplicaLeavesNothing() {
-        engine.putRegion(REGION, NOTE);
-        engine.replicas().log(REGION).append(1, List.of(new RaftLog.Entry(NOTE, true)));
+    void destroyDeletesDataLogAndMetadata() {
+        engine.putRegion(REGION, METADATA);
+        engine.replicas().log(REGION).append(1, List.of(new RaftLog.Entry(METADATA, true)));
         engine.replicas().log(REGION).save(new HardState(3, "me"));
         apply(engine, 1, putting("a", "not mine"), putting("b", "1"));
         engine.replicas().destroy(REGION, B_TO_D);

@@ -265,7 +265,7 @@ public final class RocksLogStore implements RaftLogStore {
             if (!RocksErrors.isStall(e)) {
                 throw e;
             }
-            stallRetry.insist(() -> rocks.write(unsynced, batch));
+            stallRetry.retry(() -> rocks.write(unsynced, batch));
         }
     }
 

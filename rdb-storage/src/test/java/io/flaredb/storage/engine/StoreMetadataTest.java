@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.storage.DataDirectoryUnusableException;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageStats;
 import io.flaredb.storage.meta.ProcessRole;
@@ -13,8 +13,8 @@ import io.flaredb.storage.meta.StoreIdentity;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
 
-/** What a store remembers about itself and its regions. */
-final class StoreStateTest extends EngineTest {
+/** Tests the stored metadata of a store and its regions. */
+final class StoreMetadataTest extends EngineFixture {
     private static final UUID ID = UUID.fromString("0190b3e0-1111-7222-8333-944455556666");
 
     @Test
@@ -28,7 +28,7 @@ final class StoreStateTest extends EngineTest {
     }
 
     @Test
-    void addsToAnIdentityWhatWasNotKnown() {
+    void fillsInUnassignedIdentityFields() {
         engine.writeIdentity(new StoreIdentity(ProcessRole.STORE, ID, 0, 0));
         engine.writeIdentity(new StoreIdentity(ProcessRole.STORE, ID, 9, 0));
         engine.writeIdentity(new StoreIdentity(ProcessRole.STORE, ID, 9, 2));
@@ -36,19 +36,19 @@ final class StoreStateTest extends EngineTest {
     }
 
     @Test
-    void refusesAnotherIdentity() {
+    void rejectsConflictingIdentity() {
         StoreIdentity identity = new StoreIdentity(ProcessRole.STORE, ID, 9, 2);
         engine.writeIdentity(identity);
-        assertRefused(new StoreIdentity(ProcessRole.PLACEMENT_DRIVER, ID, 9, 2));
-        assertRefused(new StoreIdentity(ProcessRole.STORE, UUID.randomUUID(), 9, 2));
-        assertRefused(new StoreIdentity(ProcessRole.STORE, ID, 8, 2));
-        assertRefused(new StoreIdentity(ProcessRole.STORE, ID, 9, 3));
-        assertRefused(new StoreIdentity(ProcessRole.STORE, ID, 0, 2));
+        assertRejected(new StoreIdentity(ProcessRole.PLACEMENT_DRIVER, ID, 9, 2));
+        assertRejected(new StoreIdentity(ProcessRole.STORE, UUID.randomUUID(), 9, 2));
+        assertRejected(new StoreIdentity(ProcessRole.STORE, ID, 8, 2));
+        assertRejected(new StoreIdentity(ProcessRole.STORE, ID, 9, 3));
+        assertRejected(new StoreIdentity(ProcessRole.STORE, ID, 0, 2));
         assertThat(engine.identity()).contains(identity);
     }
 
     @Test
-    void refusesAFolderOfAnotherRole() {
+    void rejectsDirectoryOfAnotherRole() {
         engine.writeIdentity(new StoreIdentity(ProcessRole.PLACEMENT_DRIVER, ID, 9, 0));
         engine.close();
         assertThatThrownBy(() -> StorageEngine.open(dir, SMALL, ProcessRole.STORE))
@@ -60,19 +60,19 @@ final class StoreStateTest extends EngineTest {
     }
 
     @Test
-    void remembersRegions() {
-        RegionId far = new RegionId(-1);
+    void persistsRegionDescriptors() {
+        RegionId highest = new RegionId(-1);
         engine.putRegion(REGION, new byte[] {1, 2});
         engine.putRegion(REGION, new byte[] {3});
-        engine.putRegion(far, new byte[] {});
+        engine.putRegion(highest, new byte[] {});
         reopen();
-        assertThat(engine.regions()).containsOnlyKeys(REGION, far);
+        assertThat(engine.regions()).containsOnlyKeys(REGION, highest);
         assertThat(engine.regions().get(REGION)).containsExactly(3);
-        assertThat(engine.regions().get(far)).isEmpty();
+        assertThat(engine.regions().get(highest)).isEmpty();
     }
 
     @Test
-    void sharesNoArrays() {
+    void copiesDescriptorArrays() {
         byte[] descriptor = {1};
         engine.putRegion(REGION, descriptor);
         descriptor[0] = 2;
@@ -81,27 +81,27 @@ final class StoreStateTest extends EngineTest {
     }
 
     @Test
-    void forgetsAllAboutARemovedRegion() {
+    void removeRegionDeletesItsMetadata() {
         engine.putRegion(REGION, new byte[] {1});
         swap("k", 0, "a");
-        swapOut("k", 1);
+        compareAndDelete("k", 1);
         engine.removeRegion(REGION);
-        assertForgotten();
+        assertRegionRemoved();
         reopen();
-        assertForgotten();
+        assertRegionRemoved();
     }
 
     @Test
-    void refusesTheStoreItselfAsRegion() {
+    void rejectsRegionIdZero() {
         assertThatThrownBy(() -> engine.putRegion(RegionId.STORE, new byte[0]))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessage("region id is 0: allowed are 1 and above");
+                .hasMessage("region ID is 0; it must be at least 1");
         assertThatThrownBy(() -> engine.removeRegion(RegionId.STORE))
                 .isInstanceOf(IllegalArgumentException.class);
     }
 
     @Test
-    void appliesCommandsForTheStoreItself() {
+    void commitsBatchForStoreRegionId() {
         engine.writeIdentity(new StoreIdentity(ProcessRole.PLACEMENT_DRIVER, ID, 9, 0));
         try (StorageBatch batch = engine.newBatch(RegionId.STORE)) {
             at(batch, 1).put(Bytes.utf8("k"), Bytes.utf8("v"));
@@ -118,19 +118,19 @@ final class StoreStateTest extends EngineTest {
         put("k", "v");
         StorageStats stats = engine.stats();
         assertThat(stats.freeDiskBytes()).isPositive();
-        assertThat(stats.tableBytes()).isZero();
+        assertThat(stats.sstBytes()).isZero();
         assertThat(engine.replicas().notWritableReason()).isNull();
         reopen();
-        assertThat(engine.stats().tableBytes()).isPositive();
+        assertThat(engine.stats().sstBytes()).isPositive();
     }
 
-    private void assertForgotten() {
+    private void assertRegionRemoved() {
         assertThat(engine.regions()).isEmpty();
         assertThat(engine.appliedIndex(REGION)).isZero();
         assertThat(engine.applyState(REGION).versionFloor()).isZero();
     }
 
-    private void assertRefused(StoreIdentity other) {
+    private void assertRejected(StoreIdentity other) {
         assertThatThrownBy(() -> engine.writeIdentity(other))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining(dir.toAbsolutePath().toString());

@@ -12,64 +12,64 @@ import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
-/**
- * A process of its own that has a store open and writes to it until it is killed or nobody listens.
- */
-public final class ChildProcess implements AutoCloseable {
+/** A child process that writes to a store until it is killed or its stdout is closed. */
+public final class WriterProcess implements AutoCloseable {
     private final Process process;
-    private final BufferedReader answers;
+    private final BufferedReader stdout;
 
-    private ChildProcess(Process process) {
+    private WriterProcess(Process process) {
         this.process = process;
-        this.answers =
+        this.stdout =
                 new BufferedReader(
                         new InputStreamReader(process.getInputStream(), StandardCharsets.UTF_8));
     }
 
     /**
-     * Writes 1, 2, 3 and so on to the raw key of that number and swaps it into "counter".
+     * Starts a process that writes 1, 2, 3 and so on, each to the raw key of that name and to the
+     * CAS key "counter".
      *
-     * @param temp where RocksDB unpacks its native library, which a killed process leaves behind
+     * @param temp the directory for RocksDB's native library, which a killed process does not
+     *     delete
      */
-    public static ChildProcess writingTo(Path dir, Path temp) throws IOException {
-        return new ChildProcess(
+    public static WriterProcess writingTo(Path dir, Path temp) throws IOException {
+        return new WriterProcess(
                 new ProcessBuilder(
                                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                                 "--enable-native-access=ALL-UNNAMED",
                                 "-Djava.io.tmpdir=" + temp,
                                 "-cp",
                                 System.getProperty("java.class.path"),
-                                ChildProcess.class.getName(),
+                                WriterProcess.class.getName(),
                                 dir.toString())
                         .redirectError(ProcessBuilder.Redirect.INHERIT)
                         .start());
     }
 
-    /** The next number that was acknowledged; null: the process has ended. */
+    /** Returns the next acknowledged number, or null if the process has exited. */
     public @Nullable Long acknowledged() {
         try {
-            String line = answers.readLine();
+            String line = stdout.readLine();
             return line == null ? null : Long.valueOf(line);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    /** kill -9. What was acknowledged before can still be read. */
+    /** Sends SIGKILL. Earlier acknowledgements can still be read. */
     public void kill() throws InterruptedException {
-        process.toHandle().destroyForcibly(); // Process's own would close its answers
+        process.toHandle().destroyForcibly(); // Process.destroyForcibly would close stdout
         if (!process.waitFor(30, TimeUnit.SECONDS)) {
-            throw new AssertionError("not dead 30 s after kill -9");
+            throw new AssertionError("the process is still running 30 s after SIGKILL");
         }
     }
 
     @Override
     public void close() throws Exception {
         kill();
-        answers.close();
+        stdout.close();
     }
 
-    @SuppressWarnings("SystemOut") // the answers
+    @SuppressWarnings("SystemOut") // the parent reads stdout
     public static void main(String[] args) {
         Bytes counter = Bytes.utf8("counter");
         RegionId region = new RegionId(1);

@@ -20,8 +20,8 @@ import org.rocksdb.DBOptions;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 
-/** An engine on a fresh folder, and short ways to use it. */
-public abstract class EngineTest {
+/** Base class for tests that need a storage engine in a fresh data directory. */
+public abstract class EngineFixture {
     public static final RegionId REGION = new RegionId(7);
     public static final StorageOptions SMALL = new StorageOptions(8 << 20, 1 << 20, 1 << 20);
 
@@ -48,34 +48,31 @@ public abstract class EngineTest {
         engine = StorageEngine.open(dir, SMALL);
     }
 
-    /**
-     * Moves the records of a closed store below level 0, where a table's index comes into memory
-     * only when it is read.
-     */
+    /** Compacts a closed store below level 0, where SST indexes are loaded only on demand. */
     public static void compact(Path dir) throws RocksDBException {
         withRocks(dir, RocksDB::compactRange);
     }
 
-    /** How many tables of a closed store are below level 0. */
-    public static long tablesBelowLevel0(Path dir) throws RocksDBException {
+    /** Returns the number of SST files below level 0 in a closed store. */
+    public static long sstFilesBelowLevel0(Path dir) throws RocksDBException {
         AtomicLong count = new AtomicLong();
         withRocks(
                 dir,
                 (rocks, family) -> {
                     for (int level = 1; level < 7; level++) {
-                        String tables =
+                        String files =
                                 rocks.getProperty(family, "rocksdb.num-files-at-level" + level);
-                        count.addAndGet(Long.parseLong(tables));
+                        count.addAndGet(Long.parseLong(files));
                     }
                 });
         return count.get();
     }
 
-    private interface RocksUse {
+    private interface FamilyAction {
         void of(RocksDB rocks, ColumnFamilyHandle family) throws RocksDBException;
     }
 
-    private static void withRocks(Path dir, RocksUse use) throws RocksDBException {
+    private static void withRocks(Path dir, FamilyAction use) throws RocksDBException {
         List<ColumnFamilyDescriptor> families = new ArrayList<>();
         for (ColumnFamily family : RocksStore.storedFamilies(dir)) {
             families.add(new ColumnFamilyDescriptor(family.nameBytes()));
@@ -124,7 +121,7 @@ public abstract class EngineTest {
                 batch -> batch.compareAndSwap(Bytes.utf8(key), expectedVersion, Bytes.utf8(value)));
     }
 
-    public CasOutcome swapOut(String key, long expectedVersion) {
+    public CasOutcome compareAndDelete(String key, long expectedVersion) {
         return evaluate(batch -> batch.compareAndDelete(Bytes.utf8(key), expectedVersion));
     }
 

@@ -3,7 +3,7 @@ package io.flaredb.storage.engine;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.storage.EngineTest;
+import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasValue;
@@ -13,20 +13,20 @@ import java.nio.file.Path;
 import java.util.List;
 
 /**
- * A process that replicates to itself until it is killed: logs an entry, says so, applies it to
- * memory. Each entry puts its index under one key of each kind, and some weight so that memory
- * fills and is flushed now and then.
+ * A process that acts as a single replica until it is killed. It appends a log entry, prints an
+ * acknowledgement and applies the entry in memory. Each entry writes its index to a raw key and a
+ * CAS key, and adds padding to cause periodic memtable flushes.
  */
-final class ReplicatedWrites {
+final class ReplicaWriterProcess {
     static final RegionId REGION = new RegionId(7);
     static final Bytes RAW_KEY = Bytes.utf8("raw");
     static final Bytes CAS_KEY = Bytes.utf8("cas");
     private static final int PADDING_BYTES = 4_096;
 
-    private ReplicatedWrites() {}
+    private ReplicaWriterProcess() {}
 
     public static void main(String[] args) {
-        try (StorageEngine engine = StorageEngine.open(Path.of(args[0]), EngineTest.SMALL)) {
+        try (StorageEngine engine = StorageEngine.open(Path.of(args[0]), EngineFixture.SMALL)) {
             ReplicaStorage replicas = engine.replicas();
             RaftLog log = replicas.log(REGION);
             log.save(new HardState(Long.parseLong(args[1]), "voted"));
@@ -47,7 +47,7 @@ final class ReplicatedWrites {
         return new RaftLog.Entry(Long.toString(index).getBytes(UTF_8), false);
     }
 
-    /** Applies what a crash has taken back. */
+    /** Reapplies the entries whose effects were lost in a crash. */
     static void replay(StorageEngine engine, RaftLog log) {
         for (long i = applied(engine.appliedIndex(REGION)) + 1; i <= log.lastIndex(); i++) {
             byte[] stored = log.read(i);
@@ -58,7 +58,7 @@ final class ReplicatedWrites {
         }
     }
 
-    /** Two commands for an entry, in one batch: the first at twice its index less one. */
+    /** Applies an entry as two commands in one batch, at indexes 2 * index - 1 and 2 * index. */
     private static void apply(StorageEngine engine, long index) {
         Bytes value = Bytes.utf8(Long.toString(index));
         CasValue record = engine.getVersioned(CAS_KEY);
@@ -67,14 +67,14 @@ final class ReplicatedWrites {
                 new RawEntry(
                         Bytes.utf8("padding" + index % 100), Bytes.wrap(new byte[PADDING_BYTES]));
         try (StorageBatch batch = engine.replicas().newBatch(REGION)) {
-            EngineTest.at(batch, 2 * index - 1)
+            EngineFixture.at(batch, 2 * index - 1)
                     .putAll(List.of(new RawEntry(RAW_KEY, value), padding));
-            EngineTest.at(batch, 2 * index).compareAndSwap(CAS_KEY, version, value);
+            EngineFixture.at(batch, 2 * index).compareAndSwap(CAS_KEY, version, value);
             batch.commit();
         }
     }
 
-    /** The entry whose commands were the last to be applied. */
+    /** Converts an applied index to the index of the last applied log entry. */
     static long applied(long appliedIndex) {
         return appliedIndex / 2;
     }
