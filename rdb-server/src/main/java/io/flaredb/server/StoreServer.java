@@ -72,7 +72,7 @@ public final class StoreServer implements AutoCloseable {
         AtomicBoolean failed = new AtomicBoolean();
         Consumer<Throwable> recordFailure =
                 failure -> {
-                    // first, so that the caller has it when start() returns
+                    // Report first, so that the caller has the failure when start() returns.
                     onFatal.accept(failure);
                     failed.set(true);
                 };

@@ -144,7 +144,7 @@ class DaemonCommandsTest {
                             path("store"));
             assertThat(run.err())
                     .startsWith("flaredb: ")
-                    .contains("refuses", other.ready("cluster"))
+                    .contains("rejected the request", other.ready("cluster"))
                     .hasLineCount(1);
             assertThat(run.exitCode()).isEqualTo(1);
             assertThat(run.out()).isEmpty();

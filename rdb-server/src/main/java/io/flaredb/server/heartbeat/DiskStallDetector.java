@@ -49,7 +49,7 @@ final class DiskStallDetector {
     void check() {
         long busyNanos = engine.replicas().logBusyNanos();
         long now = System.nanoTime();
-        // the disk has made progress since the last check
+        // Reset if the disk has made progress since the last check.
         if (busyNanos < STALL_THRESHOLD_NANOS || busyNanos < now - lastCheckNanos) {
             appliedIndexes.clear();
             lastAttemptNanos.clear();

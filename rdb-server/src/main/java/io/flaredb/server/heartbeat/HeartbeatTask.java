@@ -64,8 +64,8 @@ public final class HeartbeatTask implements Runnable {
     private final Duration sessionTtl;
     private final Consumer<Throwable> onFatal;
     private final Map<RegionId, Integer> leaderlessHeartbeats = new HashMap<>();
-    private final Map<RegionId, Leadership> leaderships =
-            new HashMap<>(); // maintenance thread only
+    // Owned by the maintenance thread.
+    private final Map<RegionId, Leadership> leaderships = new HashMap<>();
     private final Set<RegionId> rejectedRegions = new HashSet<>();
     private final AtomicBoolean maintenanceRunning = new AtomicBoolean();
     private long lastHeartbeatNanos; // last successful store heartbeat

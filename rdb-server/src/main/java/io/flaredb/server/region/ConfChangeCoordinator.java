@@ -262,7 +262,7 @@ public final class ConfChangeCoordinator {
                     }
                     boolean isAlive = isAlive(region, removed);
                     Region descriptor = remove(region, before, removed);
-                    // an unresponsive store would block the call, and cleans up itself later
+                    // An unresponsive store would block the call. It cleans up on its own later.
                     if (isAlive) {
                         destroyQuietly(descriptor, removed);
                     }
@@ -471,8 +471,8 @@ public final class ConfChangeCoordinator {
                 return;
             } catch (TimeoutException e) {
                 // SOFAJRaft checks whether a new replica has caught up only after an append, and
-                // can
-                // miss the moment. An idle region needs another entry to trigger the check again.
+                // can miss the moment. An idle region needs another entry to trigger the check
+                // again.
                 region.propose(new RaftCommand.ExpireSessions(EXPIRE_NO_SESSIONS));
             } catch (ExecutionException e) {
                 throw mapFailure(region, e);

@@ -50,8 +50,8 @@ public final class PeerRegistry {
     private final Map<RegionId, RegionPeer> peers = new ConcurrentHashMap<>();
 
     private final ProposalLimiter proposalLimiter = new ProposalLimiter(new BatchingExecutor());
-    private final Map<RegionId, PendingSnapshot> pendingSnapshots =
-            new HashMap<>(); // guarded by this
+    // Guarded by this.
+    private final Map<RegionId, PendingSnapshot> pendingSnapshots = new HashMap<>();
     private boolean running; // guarded by this
 
     /** The estimated size of the snapshot that a new replica is about to receive. */

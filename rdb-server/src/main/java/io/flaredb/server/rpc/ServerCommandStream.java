@@ -233,8 +233,8 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     }
 
     private void flush() {
-        flushScheduled.set(
-                false); // before polling, so that a later response schedules another flush
+        // Reset before polling, so that a later response schedules another flush.
+        flushScheduled.set(false);
         releaseIfSent();
         while (!closed && call.isReady() && !responses.isEmpty()) {
             call.onNext(nextMessage());
@@ -252,8 +252,8 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
         BatchCommandsResponse.Builder message = BatchCommandsResponse.newBuilder();
         int sizeBytes = 0;
         while (message.getResponsesCount() < MAX_RESPONSES_PER_MESSAGE) {
-            BatchResponse next =
-                    responses.peek(); // only this thread polls while the stream is open
+            // Only this thread polls while the stream is open.
+            BatchResponse next = responses.peek();
             if (next == null
                     || (sizeBytes > 0
                             && sizeBytes + next.getSerializedSize() > MAX_MESSAGE_BYTES)) {
