@@ -33,6 +33,8 @@ final class LossyProxy implements AutoCloseable {
     private final Server server;
     private final AtomicReference<@Nullable Runnable> beforeDrop = new AtomicReference<>();
 
+    private volatile boolean dropsAll;
+
     LossyProxy(String pdAddress, String storeAddress) throws IOException {
         pd = Grpc.newChannelBuilder(pdAddress, InsecureChannelCredentials.create()).build();
         store = Grpc.newChannelBuilder(storeAddress, InsecureChannelCredentials.create()).build();
@@ -74,6 +76,11 @@ final class LossyProxy implements AutoCloseable {
         beforeDrop.set(action);
     }
 
+    /** From now on, drops the response to every write that the store has applied. */
+    void dropAllWriteResponses() {
+        dropsAll = true;
+    }
+
     private <Q, R> ServerMethodDefinition<Q, R> forwardToStore(KvMethod<Q, R> method) {
         return forward(
                 store,
@@ -85,6 +92,8 @@ final class LossyProxy implements AutoCloseable {
                     Runnable action = applied ? beforeDrop.getAndSet(null) : null;
                     if (action != null) {
                         action.run();
+                    }
+                    if (action != null || (applied && dropsAll)) {
                         throw Status.UNAVAILABLE
                                 .withDescription("response dropped")
                                 .asRuntimeException();

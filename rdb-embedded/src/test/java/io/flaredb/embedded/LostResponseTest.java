@@ -4,10 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.KeyValue;
+import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.concurrent.Futures;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
@@ -73,6 +78,24 @@ class LostResponseTest {
 
         VersionedEntry expected = new VersionedEntry(KEY, written.join(), VALUE);
         assertThat(direct.cas().scan(KeyRange.ALL)).containsExactly(expected);
+    }
+
+    @Test
+    void resolvesRangeDeleteAndUnconditionalPutWhoseResponsesAreAllLost() {
+        proxy.dropAllWriteResponses();
+        try (FlareDb db = FlareDb.connect(proxy.address(), FlareDbOptions.defaults())) {
+            CompletableFuture<Void> deletion = db.raw().async().deleteRange(KeyRange.ALL);
+            CompletableFuture<Long> put = db.cas().async().put(KEY, LARGE_VALUE);
+
+            assertThat(resolve(deletion)).isEqualTo(new WriteOutcome.Written());
+            assertThat(resolve(put)).isEqualTo(new WriteOutcome.Swap(new CasResult.Swapped(1)));
+        }
+        assertThat(direct.raw().count(KeyRange.ALL)).isZero();
+        assertThat(direct.cas().get(KEY)).contains(new VersionedValue(1, LARGE_VALUE));
+    }
+
+    private static WriteOutcome resolve(CompletableFuture<?> write) {
+        return ((OutcomeUnknownException) Futures.failureOf(write)).resolve();
     }
 
     @Test
