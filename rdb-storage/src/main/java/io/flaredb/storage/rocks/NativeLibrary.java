@@ -7,7 +7,7 @@ import org.jspecify.annotations.Nullable;
 import org.rocksdb.RocksDB;
 
 /**
- * Loads RocksDB's native library once and caches any failure. Unless the library is on {@code
+ * Loads RocksDB's native library once and caches any failure. Unless it is on {@code
  * java.library.path}, RocksDB extracts it to a temporary directory, which a container may lack. A
  * failed load must not be retried, because RocksDB would wait for the first attempt to finish.
  */
@@ -44,7 +44,7 @@ public final class NativeLibrary {
      * Checks that the native library is loaded.
      *
      * @param dataDir the data directory to name in the error message
-     * @throws DataDirectoryUnusableException if the library cannot be loaded
+     * @throws DataDirectoryUnusableException if loading failed
      */
     public static void require(Path dataDir) {
         if (LOAD_FAILURE != null) {

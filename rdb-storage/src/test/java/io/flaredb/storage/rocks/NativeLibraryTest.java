@@ -11,7 +11,7 @@ class NativeLibraryTest {
     /** Otherwise a server that is interrupted during startup would keep running. */
     @Test
     void isLoadedWithoutLosingAnInterrupt(@TempDir Path temp) throws Exception {
-        Process first = // the library loads once per process
+        Process first = // RocksDB loads once per process
                 new ProcessBuilder(
                                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                                 "--enable-native-access=ALL-UNNAMED",
