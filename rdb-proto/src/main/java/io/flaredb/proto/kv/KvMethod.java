@@ -13,7 +13,6 @@ import java.util.Objects;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
-import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -25,7 +24,6 @@ import org.jspecify.annotations.Nullable;
  * @param <Q> the request message
  * @param <R> the response message
  */
-@NullMarked
 public final class KvMethod<Q, R> {
     // Filled by define() during class initialization, so these must precede the constants.
     private static final List<KvMethod<?, ?>> ALL = new ArrayList<>();

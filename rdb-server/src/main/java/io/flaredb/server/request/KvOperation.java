@@ -42,13 +42,13 @@ sealed interface KvOperation<R> {
     /**
      * Replicates and applies a command.
      *
-     * @param id the ID that makes the write idempotent, or null if it has none
+     * @param id the ID that makes the write idempotent; empty if the request has none
      */
     record Write<R>(
             Permission permission,
             KeyScope scope,
             Command command,
-            @Nullable RequestId id,
+            RequestId id,
             ResponseFactory<R> response)
             implements KvOperation<R> {}
 

@@ -126,7 +126,7 @@ final class KvOperations {
                 Permission.WRITE,
                 KeyScope.of(key),
                 new Command.RawPut(key, KvRequestValidator.value(request.getValue())),
-                request.hasRequestId() ? request.getRequestId() : null,
+                request.getRequestId(),
                 (result, _) -> ResponseMapper.written(result, RawPutResponse.getDefaultInstance()));
     }
 
@@ -148,7 +148,7 @@ final class KvOperations {
                 Permission.WRITE,
                 KeyScope.of(key),
                 new Command.RawDelete(key),
-                request.hasRequestId() ? request.getRequestId() : null,
+                request.getRequestId(),
                 (result, _) ->
                         ResponseMapper.written(result, RawDeleteResponse.getDefaultInstance()));
     }
@@ -188,7 +188,7 @@ final class KvOperations {
                 Permission.WRITE,
                 new KeyScope.Keys(entries.stream().map(RawEntry::key).toList()),
                 new Command.RawPutAll(entries),
-                request.hasRequestId() ? request.getRequestId() : null,
+                request.getRequestId(),
                 (result, _) ->
                         ResponseMapper.written(result, RawBatchPutResponse.getDefaultInstance()));
     }
@@ -202,7 +202,7 @@ final class KvOperations {
                 Permission.READ_WRITE,
                 KeyScope.of(key),
                 new Command.CompareAndSwap(key, request.getExpectedVersion(), value),
-                request.hasRequestId() ? request.getRequestId() : null,
+                request.getRequestId(),
                 (result, context) ->
                         ResponseMapper.compareAndSwap(
                                 result, wantValue, context.hasResponseCapacity()));
@@ -216,7 +216,7 @@ final class KvOperations {
                 Permission.READ_WRITE,
                 KeyScope.of(key),
                 new Command.CompareAndDelete(key, request.getExpectedVersion()),
-                request.hasRequestId() ? request.getRequestId() : null,
+                request.getRequestId(),
                 (result, context) ->
                         ResponseMapper.compareAndSwap(
                                 result, wantValue, context.hasResponseCapacity()));
@@ -228,7 +228,7 @@ final class KvOperations {
                 Permission.WRITE,
                 KeyScope.of(key),
                 new Command.CasPut(key, KvRequestValidator.value(request.getValue())),
-                request.hasRequestId() ? request.getRequestId() : null,
+                request.getRequestId(),
                 (result, _) -> ResponseMapper.casPut(result));
     }
 
@@ -279,7 +279,7 @@ final class KvOperations {
                 Permission.READ_WRITE,
                 new KeyScope.Keys(operations.stream().map(CasStep::key).toList()),
                 new Command.CasBatch(operations),
-                request.hasRequestId() ? request.getRequestId() : null,
+                request.getRequestId(),
                 (result, _) -> ResponseMapper.casBatch(result));
     }
 
@@ -290,7 +290,7 @@ final class KvOperations {
                 Permission.WRITE,
                 new KeyScope.WholeRange(range),
                 command.apply(range),
-                request.hasRequestId() ? request.getRequestId() : null,
+                request.getRequestId(),
                 (result, _) ->
                         ResponseMapper.written(result, DeleteRangeResponse.getDefaultInstance()));
     }

@@ -39,7 +39,7 @@ final class WriteHandler {
                 target,
                 write.scope(),
                 region ->
-                        write.id() == null || write.id().equals(NO_ID)
+                        write.id().equals(NO_ID)
                                 ? new RaftCommand.Write(write.command())
                                 : new RaftCommand.IdempotentWrite(
                                         requestId(region, write.id()),
