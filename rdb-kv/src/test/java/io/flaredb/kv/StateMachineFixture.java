@@ -11,7 +11,7 @@ import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.snapshot.RegionChecksum;
 import java.nio.file.Path;
-import java.util.IdentityHashMap;
+import java.util.HashMap;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -22,7 +22,7 @@ public abstract class StateMachineFixture {
     public static final RegionId REGION = new RegionId(7);
     public static final StorageOptions SMALL = new StorageOptions(8 << 20, 1 << 20, 1 << 20);
 
-    private final Map<StorageEngine, KvStateMachine> machines = new IdentityHashMap<>();
+    private final Map<StorageEngine, KvStateMachine> machines = new HashMap<>();
 
     @TempDir protected Path dir;
     protected StorageEngine engine;

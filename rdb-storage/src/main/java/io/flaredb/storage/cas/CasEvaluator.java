@@ -185,7 +185,7 @@ public final class CasEvaluator {
     private CasOutcome conflict(Bytes key) {
         CasValue current = written.get(key);
         if (current == null && !isDeleted(key)) {
-            if (!key.equals(lastReadKey)) {
+            if (lastReadKey == null || !lastReadKey.equals(key)) {
                 lastReadValue = committed.getVersioned(key);
                 lastReadKey = key;
             }
