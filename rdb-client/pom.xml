@@ -8,13 +8,13 @@
   </parent>
 
   <artifactId>rdb-client</artifactId>
-  <description>The client: routing, retries, timestamps; the API that embedded shares.</description>
+  <description>The Java API and the cluster client: routing, retries and timestamps.</description>
 
   <properties>
     <flaredb.module.name>io.flaredb.client</flaredb.module.name>
-    <!-- Runs inside other people's programs. -->
+    <!-- Applications on Java 17 must be able to use the client. -->
     <maven.compiler.release>17</maven.compiler.release>
-    <!-- Most do nothing but wait for a timeout to end. -->
+    <!-- Most test classes only wait for timeouts, so several run in parallel. -->
     <flaredb.test.classes>5</flaredb.test.classes>
   </properties>
 
@@ -46,7 +46,7 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-surefire-plugin</artifactId>
-        <!-- Lincheck rewrites all classes that are loaded: in a JVM that has run other tests it
+        <!-- Lincheck instruments all loaded classes. In a JVM that has run other tests, this
              takes minutes instead of seconds. -->
         <configuration>
           <excludedGroups>lincheck</excludedGroups>

@@ -8,7 +8,7 @@
   </parent>
 
   <artifactId>rdb-embedded</artifactId>
-  <description>A FlareDB inside the caller's process: the client's API with no network.</description>
+  <description>Runs FlareDB in the application's process, with the client API and no network.</description>
 
   <properties>
     <flaredb.module.name>io.flaredb.embedded</flaredb.module.name>

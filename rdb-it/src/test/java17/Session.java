@@ -58,8 +58,8 @@ public class Session {
             int java = Runtime.version().feature();
             expect(
                     java < 25
-                            ? "an embedded FlareDB needs Java 25 or newer: this is Java " + java
-                            : "an embedded FlareDB needs the module io.flaredb:rdb-embedded on the class path: it is not there",
+                            ? "an embedded FlareDB requires Java 25 or newer; this is Java " + java
+                            : "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path",
                     e.getMessage());
         }
         System.out.println("done");

@@ -73,7 +73,7 @@ cas batch --put k 0 -hello             | but found '-hello'; use --encoding hex 
 cas batch --put k 0 -hello             | flaredb: expected parameter 3 (of 3 mandatory parameters) for option '--put'
 cas batch --put k x v                  | invalid value for VERSION of option '--put': 'x' is not an integer between 0 and 18446744073709551615
 cas batch --delete k -1                | invalid value for VERSION of option '--delete': '-1' is not an integer between 0 and 18446744073709551615
-cas batch --check k 1 --delete k 1     | batch has key "k" twice: allowed is one operation for each key
+cas batch --check k 1 --delete k 1     | batch contains key "k" twice; use one operation per key
 cas batch --check zz 1 --encoding hex  | KEY is not valid hex
 tso --count 0                          | '--count': '0' is not an integer between 1 and 262144
 tso --count 262145                     | '--count': '262145' is not an integer between 1 and 262144

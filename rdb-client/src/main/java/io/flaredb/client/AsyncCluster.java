@@ -3,7 +3,9 @@ package io.flaredb.client;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
-/** {@link Cluster} without blocking; futures behave as those of {@link AsyncRawKv}. */
+/**
+ * The non-blocking form of {@link Cluster}. Its futures behave like those of {@link AsyncRawKv}.
+ */
 public interface AsyncCluster {
     /** See {@link Cluster#clusterId}. */
     CompletableFuture<Long> clusterId();

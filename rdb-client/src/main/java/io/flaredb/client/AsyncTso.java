@@ -2,7 +2,7 @@ package io.flaredb.client;
 
 import java.util.concurrent.CompletableFuture;
 
-/** {@link Tso} without blocking; futures behave as those of {@link AsyncRawKv}. */
+/** The non-blocking form of {@link Tso}. Its futures behave like those of {@link AsyncRawKv}. */
 public interface AsyncTso {
     /** See {@link Tso#next()}. */
     CompletableFuture<Long> next();

@@ -5,13 +5,13 @@ import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
-/** How a batch of compare-and-swaps ended. Both are ordinary answers. */
+/** The result of {@link CasKv#batch}. A conflict is a normal result, not an error. */
 public sealed interface CasBatchResult {
     /**
-     * Every key was at its expected version, and all operations are done, durably.
+     * Every key had its expected version, and all operations were applied durably.
      *
-     * @param versions the version each key is at now, in the order of the operations, unsigned; 0:
-     *     it is absent. Of a check it is the expected one.
+     * @param versions the new unsigned version of each key in operation order, or 0 if the key does
+     *     not exist. A check reports the expected version.
      */
     record Swapped(Map<Bytes, Long> versions) implements CasBatchResult {
         public Swapped {
@@ -20,10 +20,10 @@ public sealed interface CasBatchResult {
     }
 
     /**
-     * At least one key was at another version; nothing has changed.
+     * At least one key did not have its expected version. Nothing was changed.
      *
-     * @param currentVersions the version each key is at, those of the expected version included, in
-     *     the order of the operations, unsigned; 0: it is absent
+     * @param currentVersions the unsigned version of every key in the batch in operation order, or
+     *     0 if the key does not exist
      */
     record Conflict(Map<Bytes, Long> currentVersions) implements CasBatchResult {
         public Conflict {

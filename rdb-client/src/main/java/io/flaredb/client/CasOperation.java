@@ -2,45 +2,49 @@ package io.flaredb.client;
 
 import io.flaredb.bytes.Bytes;
 
-/** One part of {@link CasKv#batch}: what is expected of a key, and what is done if all is so. */
+/**
+ * One operation of {@link CasKv#batch}: the expected version of a key, and the change to apply if
+ * all keys have their expected versions.
+ */
 public sealed interface CasOperation {
-    /** The key it is about. */
+    /** Returns the key to which the operation applies. */
     Bytes key();
 
-    /** The version the key must be at, unsigned; 0: it must be absent. */
+    /** Returns the required unsigned version, or 0 if the key must not exist. */
     long expectedVersion();
 
-    /** Writes a value. */
+    /** Sets the value of the key. */
     record Swap(Bytes key, long expectedVersion, Bytes value) implements CasOperation {}
 
-    /** Removes the key; of an absent one nothing changes. */
+    /** Deletes the key if it exists. */
     record Delete(Bytes key, long expectedVersion) implements CasOperation {}
 
-    /** Changes nothing. */
+    /** Checks the version without changing the key. */
     record Check(Bytes key, long expectedVersion) implements CasOperation {}
 
     /**
-     * Writes {@code value}.
+     * Returns an operation that sets the value of a key.
      *
-     * @param expectedVersion unsigned; 0: the key must be absent
+     * @param expectedVersion the required unsigned version, or 0 if the key must not exist
      */
     static CasOperation swap(Bytes key, long expectedVersion, Bytes value) {
         return new Swap(key, expectedVersion, value);
     }
 
     /**
-     * Removes the key.
+     * Returns an operation that deletes a key.
      *
-     * @param expectedVersion unsigned; 0 matches an absent key, which stays absent
+     * @param expectedVersion the required unsigned version; 0 matches a key that does not exist,
+     *     and changes nothing
      */
     static CasOperation delete(Bytes key, long expectedVersion) {
         return new Delete(key, expectedVersion);
     }
 
     /**
-     * Only makes sure of the key's version.
+     * Returns an operation that only checks the version of a key.
      *
-     * @param expectedVersion unsigned; 0: the key must be absent
+     * @param expectedVersion the required unsigned version, or 0 if the key must not exist
      */
     static CasOperation check(Bytes key, long expectedVersion) {
         return new Check(key, expectedVersion);

@@ -3,22 +3,25 @@ package io.flaredb.client;
 import io.flaredb.bytes.Bytes;
 import java.util.Optional;
 
-/** How a compare-and-swap or compare-and-delete ended. Both are ordinary answers. */
+/**
+ * The result of a compare-and-swap or compare-and-delete. A conflict is a normal result, not an
+ * error.
+ */
 public sealed interface CasResult {
     /**
-     * The key was at the expected version, and the write is durable.
+     * The key had the expected version, and the write is durable.
      *
-     * @param version the version the key is at now, unsigned: one above the expected one; for a
-     *     create some version above all that the key ever had; 0 after a delete
+     * @param version the new unsigned version: the expected version plus 1 after an update, a
+     *     version greater than any that the key has had after a create, or 0 after a delete
      */
     record Swapped(long version) implements CasResult {}
 
     /**
-     * The key was at another version; nothing has changed.
+     * The key did not have the expected version. Nothing was changed.
      *
-     * @param currentVersion unsigned; 0: the key is absent
-     * @param currentValue empty: the key is absent; in a {@link WriteOutcome}, where it is not
-     *     remembered, always
+     * @param currentVersion the key's unsigned version, or 0 if the key does not exist
+     * @param currentValue the key's value, or empty if the key does not exist. Always empty in a
+     *     {@link WriteOutcome}, because regions do not retain it.
      */
     record Conflict(long currentVersion, Optional<Bytes> currentValue) implements CasResult {}
 }

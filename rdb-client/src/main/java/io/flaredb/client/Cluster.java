@@ -3,61 +3,75 @@ package io.flaredb.client;
 import java.util.List;
 
 /**
- * The cluster as its placement driver sees it, and what an operator does to its regions by hand.
- * Blocking and errors are as in {@link RawKv}.
+ * Cluster metadata from the placement driver, and administrative operations on stores and regions.
+ * Timeouts, errors and thread safety are the same as in {@link RawKv}.
  *
- * <p>What changes a region is done by the region's leader, one change at a time. If it fails with
- * {@link OutcomeUnknownException} it may have been done, or may still be: look at {@link #regions}.
- * A region that is asked for what is done already does nothing; for nonsense, say a new peer on a
- * store that there is not, it fails with {@link InvalidRequestException}; an embedded store, which
- * is alone, with {@link RequestRejectedException}.
+ * <p>A region's leader executes one membership change or leadership transfer at a time. After an
+ * {@link OutcomeUnknownException} the change may have been applied or may still be applied; call
+ * {@link #regions} to find out. A request for a change that is already in effect succeeds and does
+ * nothing. An invalid request, such as adding a peer on an unknown store, throws {@link
+ * InvalidRequestException}. An embedded store rejects all changes with {@link
+ * RequestRejectedException}.
  */
 public interface Cluster {
-    /** The cluster's id, drawn at random when it was made; unsigned, never 0. */
+    /**
+     * Returns the cluster ID, a random unsigned number that is assigned at creation and is never 0.
+     */
     long clusterId();
 
-    /** All stores, in the order of their ids. */
+    /** Returns all stores, ordered by ID. */
     List<StoreInfo> stores();
 
     /**
-     * Forgets a store that is gone for good, so that it is listed no more. Fails with {@link
-     * RequestRejectedException} if it was heard of within ten seconds or still has a replica of a
-     * region, and while a region has no leader, unless none of its servers runs; nothing happens if
-     * it was removed before. If it fails with {@link OutcomeUnknownException} it may have been
-     * done: ask again.
+     * Removes a permanently stopped store from the cluster metadata. Removing a store again has no
+     * effect.
+     *
+     * @throws RequestRejectedException if the store has sent a heartbeat in the last ten seconds or
+     *     still has a replica, or if a region has no leader while one of its stores is running
+     * @throws OutcomeUnknownException if the store may have been removed; it is safe to retry
      */
     void removeStore(long storeId);
 
-    /** All regions in key order; empty: too few stores have come yet. */
+    /**
+     * Returns all regions in key order. The list is empty until enough stores have joined to
+     * bootstrap the cluster.
+     */
     List<RegionInfo> regions();
 
-    /** Hands a region's leadership to its peer on a store; done when that one leads. */
+    /**
+     * Transfers a region's leadership to its peer on a store, and waits until that peer is the
+     * leader.
+     */
     void transferLeader(long regionId, long storeId);
 
     /**
-     * Gives a region a replica on a store; done when it has all data and votes, which takes as long
-     * as the data takes to be copied: choose the timeout accordingly.
+     * Adds a replica of a region on a store, and waits until it has caught up and become a voter.
+     * This copies the region's data, so choose the timeout according to the region's size.
      */
     void addPeer(long regionId, long storeId);
 
     /**
-     * Takes a region's replica on a store away, with its data there. The leader's own too: it hands
-     * leadership over first. Fails with {@link RequestRejectedException} where too few of the
-     * others answer to be a majority without it. Nothing happens if the region has none there.
+     * Removes a region's replica from a store and deletes its data there. If the replica is the
+     * leader, it transfers leadership first. Has no effect if the store has no replica of the
+     * region.
+     *
+     * @throws RequestRejectedException if too few of the remaining replicas are available to form a
+     *     majority
      */
     void removePeer(long regionId, long storeId);
 
     /**
-     * Compares the replicas of a region: each computes a checksum of all it holds at one entry of
-     * the log, while reads and writes go on. Replicas that cannot be asked, or have no checksum
-     * when the timeout is near, are told of in the answer.
+     * Runs a consistency check on a region. Each replica computes a checksum of its data at the
+     * same log index while reads and writes continue. Replicas that are unreachable or have not
+     * finished shortly before the timeout are reported as {@link ConsistencyReport.Missing}.
      *
-     * <p>Takes as long as reading all records: for large regions the client needs a timeout of
-     * minutes. A leader that starts the check is looked for for 10 s at most. An embedded store has
-     * nothing to compare: it fails with {@link RequestRejectedException}.
+     * <p>The check reads the entire region, so a large region needs a timeout of several minutes.
+     * The client waits at most 10 s for a leader to start the check.
+     *
+     * @throws RequestRejectedException if the store is embedded and therefore has only one replica
      */
     ConsistencyReport checkRegion(long regionId);
 
-    /** The same operations without blocking. */
+    /** Returns the non-blocking form of this interface. */
     AsyncCluster async();
 }

@@ -3,41 +3,41 @@ package io.flaredb.client;
 import java.util.List;
 
 /**
- * What the replicas of a region hold, all as of one entry of its log.
+ * The result of a consistency check: the checksum of each replica of a region at one log index.
  *
  * @param regionId unsigned, never 0
- * @param index of the log entry at which each replica was looked at; 0: none answered
- * @param replicas one for each peer, in the order of the region's description
+ * @param index the log index at which the checksums were computed, or 0 if no replica responded
+ * @param replicas one result per peer, in the order of the region's peer list
  */
 public record ConsistencyReport(long regionId, long index, List<Replica> replicas) {
     public ConsistencyReport {
         replicas = List.copyOf(replicas);
     }
 
-    /** One replica: {@link Computed}, or {@link Missing}. */
+    /** The result for one replica. */
     public sealed interface Replica {
-        /** The store that holds it; unsigned, never 0. */
+        /** Returns the ID of the replica's store; unsigned, never 0. */
         long storeId();
     }
 
     /**
-     * What a replica holds.
+     * A replica that computed its checksum.
      *
-     * @param checksum over keys, values, versions and what is remembered of writes; any 64 bits
-     * @param rawRecords keys of the raw key space
-     * @param casRecords keys of the versioned key space
+     * @param checksum a 64-bit checksum of the keys, values, versions and deduplication records
+     * @param rawRecords the number of keys in the raw key space
+     * @param casRecords the number of keys in the CAS key space
      */
     public record Computed(long storeId, long checksum, long rawRecords, long casRecords)
             implements Replica {}
 
     /**
-     * A replica that was not looked at.
+     * A replica that provided no checksum for the log index.
      *
-     * @param reason one line for a person, say that its store cannot be reached
+     * @param reason a one-line explanation, for example that the store is unreachable
      */
     public record Missing(long storeId, String reason) implements Replica {}
 
-    /** Whether all replicas were looked at and hold the same. */
+    /** Returns whether every replica reported the same checksum and key counts. */
     public boolean isConsistent() {
         return !replicas.isEmpty()
                 && replicas.get(0) instanceof Computed first

@@ -3,9 +3,9 @@ package io.flaredb.client;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Something came back that must never be: damaged data, a timestamp that does not grow, an answer
- * that makes no sense; or an embedded store has stopped because its disk failed. Not worth
- * repeating; an operator should know.
+ * Data is corrupt or a server violated an invariant, for example by returning a malformed response
+ * or a timestamp that does not increase. Also thrown after a disk failure has stopped an embedded
+ * store. Do not retry; alert an operator.
  */
 public final class CorruptionException extends FlareDbException {
     private static final long serialVersionUID = 1;

@@ -6,7 +6,8 @@ import java.nio.file.Path;
 import java.util.Objects;
 
 /**
- * A FlareDB: a cluster, or a store inside this very process. Both behave the same.
+ * A handle to a FlareDB cluster, or to a store that is embedded in this process. Both have the same
+ * API and guarantees.
  *
  * <pre>{@code
  * try (FlareDb db = FlareDb.connect("127.0.0.1:2379")) {
@@ -15,65 +16,68 @@ import java.util.Objects;
  * }
  * }</pre>
  *
- * <p>Thread-safe, and meant to be shared: one instance holds one set of connections.
+ * <p>Instances are thread-safe. Share one instance across the application, because each has its own
+ * connections.
  */
 public interface FlareDb extends AutoCloseable {
-    /** {@link #connect(String, FlareDbOptions)} with the defaults. */
+    /** Calls {@link #connect(String, FlareDbOptions)} with the default options. */
     static FlareDb connect(String pdAddress) {
         return connect(pdAddress, FlareDbOptions.defaults());
     }
 
     /**
-     * A client of a cluster. Returns at once: connections are made when they are first needed, so a
-     * cluster that cannot be reached is reported by the first operation.
+     * Creates a client of a cluster. Connections are opened on first use, so this method does not
+     * block, and an unreachable cluster is reported by the first operation.
      *
      * @param pdAddress the placement driver's "host:port"
-     * @throws InvalidRequestException if the address is not of this form
+     * @throws InvalidRequestException if the address is malformed
      */
     static FlareDb connect(String pdAddress, FlareDbOptions options) {
         Objects.requireNonNull(options, "options");
         return DefaultFlareDb.connect(pdAddress, options);
     }
 
-    /** {@link #openEmbedded(Path, FlareDbOptions)} with the defaults. */
+    /** Calls {@link #openEmbedded(Path, FlareDbOptions)} with the default options. */
     static FlareDb openEmbedded(Path dataDir) {
         return openEmbedded(dataDir, FlareDbOptions.defaults());
     }
 
     /**
-     * A store inside this process, with no network. Needs the module {@code rdb-embedded} on the
-     * class path and Java 25.
+     * Opens a store in this process, without any network access. Requires Java 25 and {@code
+     * rdb-embedded} on the class path.
      *
-     * @param dataDir its data folder, made if absent; of the same layout as the one of {@code
-     *     flaredb dev}
-     * @throws RequestRejectedException if the module is missing, Java is too old, or the folder is
-     *     in use or is not a FlareDB data folder
-     * @throws UnavailableException if it does not start within minutes, or this thread is
-     *     interrupted, whose flag stays set: then it may be opened again
-     * @throws CorruptionException if it is damaged
+     * @param dataDir the data directory, which is created if necessary. It has the same layout as
+     *     that of {@code flaredb dev}.
+     * @throws RequestRejectedException if {@code rdb-embedded} is missing, the Java version is too
+     *     old, or the directory is in use or is not a FlareDB data directory
+     * @throws UnavailableException if the store does not start within five minutes or the thread is
+     *     interrupted. The interrupt flag remains set, and the directory can be opened again.
+     * @throws CorruptionException if the data directory is corrupt
      */
     static FlareDb openEmbedded(Path dataDir, FlareDbOptions options) {
-        Objects.requireNonNull(options, "options"); // before the folder is taken
+        Objects.requireNonNull(options, "options"); // before the data directory is locked
         return EmbeddedLoader.open(dataDir, options);
     }
 
-    /** The raw key space: the last writer wins. */
+    /** Returns the raw key space, in which the last write wins. */
     RawKv raw();
 
-    /** The versioned key space: compare-and-swap. */
+    /** Returns the compare-and-swap key space, in which every key has a version. */
     CasKv cas();
 
-    /** The timestamp oracle. */
+    /** Returns the timestamp oracle. */
     Tso tso();
 
-    /** The cluster's stores and regions. */
+    /** Returns the interface for cluster metadata and administration. */
     Cluster cluster();
 
     /**
-     * Ends all connections, or closes the embedded store once the writes it has accepted are done.
-     * Wait for the futures of writes before: those under way to a cluster fail, with {@link
-     * OutcomeUnknownException} if they may have been sent; reads with {@link UnavailableException}.
-     * Closing twice is fine.
+     * Closes all connections, or closes the embedded store after its accepted writes have
+     * completed. Idempotent.
+     *
+     * <p>Wait for asynchronous writes before closing. In-flight requests to a cluster fail: writes
+     * that may have been sent with {@link OutcomeUnknownException}, and all other requests with
+     * {@link UnavailableException}.
      */
     @Override
     void close();

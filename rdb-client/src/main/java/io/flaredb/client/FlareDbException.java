@@ -3,21 +3,22 @@ package io.flaredb.client;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Why an operation did not do what was asked. The kinds differ in what the caller may conclude:
+ * The base class of all FlareDB errors. The subclass indicates whether the operation may have taken
+ * effect and whether to retry it.
  *
  * <table>
- *   <caption>What each kind says about the operation</caption>
- *   <tr><th>exception</th><th>had an effect?</th><th>worth repeating?</th></tr>
- *   <tr><td>{@link InvalidRequestException}</td><td>no</td><td>no</td></tr>
- *   <tr><td>{@link RequestRejectedException}</td><td>no</td><td>after its reason is gone</td></tr>
- *   <tr><td>{@link UnavailableException}</td><td>no</td><td>yes, unless this thread
- *       was interrupted</td></tr>
- *   <tr><td>{@link OutcomeUnknownException}</td><td>perhaps, perhaps later</td><td>after
- *       {@code resolve()} says so</td></tr>
- *   <tr><td>{@link CorruptionException}</td><td>perhaps</td><td>no: tell an operator</td></tr>
+ * <caption>Effect and retry policy by exception</caption>
+ * <tr><th>Exception</th><th>Took effect?</th><th>Retry?</th></tr>
+ * <tr><td>{@link InvalidRequestException}</td><td>no</td><td>no</td></tr>
+ * <tr><td>{@link RequestRejectedException}</td><td>no</td><td>after fixing the cause</td></tr>
+ * <tr><td>{@link UnavailableException}</td><td>no</td>
+ *     <td>yes, unless the thread was interrupted</td></tr>
+ * <tr><td>{@link OutcomeUnknownException}</td><td>possibly, now or later</td>
+ *     <td>if {@code resolve()} reports that it was not applied</td></tr>
+ * <tr><td>{@link CorruptionException}</td><td>possibly</td><td>no; alert an operator</td></tr>
  * </table>
  *
- * <p>A compare-and-swap that met another version is not an error, see {@link CasResult.Conflict}.
+ * <p>A version conflict is not an error; see {@link CasResult.Conflict}.
  */
 public abstract sealed class FlareDbException extends RuntimeException
         permits InvalidRequestException,
@@ -35,7 +36,7 @@ public abstract sealed class FlareDbException extends RuntimeException
         this.message = message;
     }
 
-    /** One line for a person; names what went wrong, where, and what is allowed. */
+    /** Returns a one-line description of the failure; never null. */
     @Override
     public String getMessage() {
         return message;

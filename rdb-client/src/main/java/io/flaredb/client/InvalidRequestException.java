@@ -3,8 +3,8 @@ package io.flaredb.client;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The request itself is wrong, for example a key that is empty or too long. Nothing was sent, or
- * the store refused it at its door; repeating it cannot help.
+ * The request is invalid, for example because a key is empty or too long. It had no effect, and a
+ * retry would fail in the same way.
  */
 public final class InvalidRequestException extends FlareDbException {
     private static final long serialVersionUID = 1;

@@ -5,15 +5,15 @@ import java.util.List;
 import java.util.OptionalLong;
 
 /**
- * A region: a contiguous range of keys served as one unit.
+ * The metadata of a region, which is a contiguous key range replicated by one Raft group.
  *
  * @param id unsigned, never 0
- * @param epoch the version of this description
- * @param peerStoreIds the stores that hold a replica
- * @param leaderStoreId the store that serves the region; empty: not known
- * @param term of the leader: raised with each election; 0: not known
- * @param approximateSizeBytes as RocksDB estimates it, both key spaces
- * @param appliedIndex index of the last command applied, as of the last heartbeat
+ * @param epoch the version of the region's key range and membership
+ * @param peerStoreIds the IDs of the stores that have a replica
+ * @param leaderStoreId the ID of the leader's store, or empty if it is unknown
+ * @param term the leader's Raft term, or 0 if it is unknown
+ * @param approximateSizeBytes RocksDB's size estimate for both key spaces
+ * @param appliedIndex the last applied log index, as of the last heartbeat
  */
 public record RegionInfo(
         long id,
@@ -26,10 +26,10 @@ public record RegionInfo(
         long appliedIndex) {
 
     /**
-     * The version of a region's description.
+     * The version of a region's metadata.
      *
-     * @param confVersion raised when the set of replicas changes
-     * @param version raised when the key range changes
+     * @param confVersion increases when the set of replicas changes
+     * @param version increases when the key range changes
      */
     public record Epoch(long confVersion, long version) {}
 

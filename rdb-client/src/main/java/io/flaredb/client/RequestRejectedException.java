@@ -3,9 +3,9 @@ package io.flaredb.client;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The request was understood and refused, for example because the store's disk is full, the
- * placement driver belongs to another cluster, or the client is closed. It surely had no effect; it
- * is worth repeating only once the reason in the message is gone.
+ * A valid request was rejected, for example because the store's disk is full, the placement driver
+ * belongs to another cluster, or the client is closed. The request had no effect. Retry it only
+ * after fixing the cause that the message names.
  */
 public final class RequestRejectedException extends FlareDbException {
     private static final long serialVersionUID = 1;

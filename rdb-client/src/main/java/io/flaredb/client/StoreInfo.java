@@ -5,15 +5,16 @@ import java.util.Optional;
 import java.util.OptionalLong;
 
 /**
- * A store as the placement driver sees it.
+ * The placement driver's metadata about a store.
  *
  * @param id unsigned, never 0
- * @param address where it serves clients, "host:port"; empty text for a store that was only ever
- *     embedded, and for one at whose address another store serves now
- * @param lastHeartbeat by the placement driver's clock; empty: never heard of
- * @param stats as of the last heartbeat; empty: there was none yet
- * @param replacedBy the store that took this one's place while it was silent, and is given its
- *     replicas; empty: none
+ * @param address the "host:port" at which the store serves clients. Empty if the store has only run
+ *     embedded, or if another store now uses its address.
+ * @param lastHeartbeat the time of the last heartbeat on the placement driver's clock, or empty if
+ *     there has been none
+ * @param stats the statistics from the last heartbeat, or empty if there has been none
+ * @param replacedBy the ID of the store that replaced this one while it was unavailable and takes
+ *     over its replicas, or empty
  */
 public record StoreInfo(
         long id,
@@ -23,24 +24,24 @@ public record StoreInfo(
         Optional<Stats> stats,
         OptionalLong replacedBy) {
 
-    /** Whether the store is heard of. */
+    /** The liveness of a store, derived from its heartbeats. */
     public enum State {
-        /** Heard of within the last 10 seconds. */
+        /** The store has sent a heartbeat in the last 10 seconds. */
         UP,
-        /** Not heard of for longer. */
+        /** The store has sent no heartbeat for more than 10 seconds. */
         DISCONNECTED,
-        /** A state this client does not know. */
+        /** This version of the client does not recognize the state. */
         UNKNOWN
     }
 
     /**
-     * What a store tells of itself.
+     * The statistics that a store reports in its heartbeats.
      *
-     * @param capacityBytes of the disk that holds the data folder
-     * @param availableBytes of the same disk
-     * @param usedBytes of the data folder, as RocksDB counts it
-     * @param regionCount regions the store holds
-     * @param writable false: the store refuses writes, say because its disk is full
+     * @param capacityBytes the size of the disk that contains the data directory
+     * @param availableBytes the free space on that disk
+     * @param usedBytes the size of the data directory, as reported by RocksDB
+     * @param regionCount the number of regions that have a replica on the store
+     * @param writable false if the store rejects writes, for example because its disk is full
      */
     public record Stats(
             long capacityBytes,

@@ -1,17 +1,17 @@
 package io.flaredb.client;
 
 /**
- * Timestamps in a row: {@code first}, {@code first + 1}, ... {@link #last()}.
+ * The consecutive timestamps from {@code first} to {@link #last()}, inclusive.
  *
- * <p>A timestamp is an unsigned 64-bit number: 46 bits of milliseconds since 1970, then 18 bits of
- * counter. The milliseconds may be some seconds ahead of the clock, and more once that was set
- * back.
+ * <p>A timestamp is an unsigned 64-bit number: 46 bits of milliseconds since the Unix epoch,
+ * followed by an 18-bit counter. The milliseconds may be a few seconds ahead of the wall clock, or
+ * more after the clock has been set back.
  *
- * @param first unsigned
- * @param count 1 or more
+ * @param first the smallest timestamp, unsigned
+ * @param count the number of timestamps; at least 1
  */
 public record TimestampRange(long first, int count) {
-    /** The greatest timestamp of the range, unsigned. */
+    /** Returns the greatest timestamp of the range, unsigned. */
     public long last() {
         return first + count - 1;
     }

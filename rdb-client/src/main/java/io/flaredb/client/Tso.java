@@ -1,26 +1,29 @@
 package io.flaredb.client;
 
 /**
- * The timestamp oracle: unsigned 64-bit numbers that strictly increase over the whole cluster, over
- * restarts too. Of two calls the one that starts after the other has returned gets the greater.
+ * The timestamp oracle (TSO), which issues unsigned 64-bit timestamps that strictly increase across
+ * the cluster and across restarts. A call that starts after another has returned receives a greater
+ * timestamp.
  *
- * <p>Blocking, errors and interrupts are as for a read of {@link RawKv}. A timestamp that does not
- * grow throws {@link CorruptionException}.
+ * <p>Timeouts, errors, interrupts and thread safety are the same as for reads in {@link RawKv}. If
+ * the placement driver returns a timestamp that does not increase, the call throws {@link
+ * CorruptionException}.
  */
 public interface Tso {
-    /** Most timestamps of one call. */
+    /** The maximum number of timestamps per call. */
     int MAX_COUNT = 262_144;
 
-    /** One timestamp. */
+    /** Allocates one timestamp. */
     long next();
 
     /**
-     * Several timestamps in a row.
+     * Allocates consecutive timestamps.
      *
-     * @param count 1 to {@link #MAX_COUNT}
+     * @param count between 1 and {@link #MAX_COUNT}
+     * @throws InvalidRequestException if the count is out of range
      */
     TimestampRange next(int count);
 
-    /** The same operations without blocking. */
+    /** Returns the non-blocking form of this interface. */
     AsyncTso async();
 }

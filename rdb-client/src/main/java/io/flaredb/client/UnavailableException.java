@@ -3,8 +3,8 @@ package io.flaredb.client;
 import org.jspecify.annotations.Nullable;
 
 /**
- * No answer could be had before the deadline, or too many operations are in flight. The operation
- * surely had no effect and may be repeated.
+ * The operation could not complete before its deadline, or too many operations are in flight. It
+ * had no effect and is safe to retry.
  */
 public final class UnavailableException extends FlareDbException {
     private static final long serialVersionUID = 1;

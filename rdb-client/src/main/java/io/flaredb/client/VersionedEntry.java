@@ -3,7 +3,7 @@ package io.flaredb.client;
 import io.flaredb.bytes.Bytes;
 
 /**
- * A key with its value and the version that was written under.
+ * A key of the CAS key space with its version and value.
  *
  * @param version unsigned, never 0
  */

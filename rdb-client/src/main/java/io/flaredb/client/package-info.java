@@ -1,14 +1,13 @@
 /**
- * The API of FlareDB: {@link io.flaredb.client.FlareDb} opens a cluster or a store inside the
- * caller's own process, and everything else is reached from there.
+ * The Java API of FlareDB. Start with {@link io.flaredb.client.FlareDb}, which connects to a
+ * cluster or opens an embedded store.
  *
- * <p>All types are thread-safe. Keys are 1 byte to 4 KiB, values up to 4 MiB. Keys and values are
- * {@link io.flaredb.bytes.Bytes}; {@code Bytes.utf8("...")} makes one of a string.
+ * <p>All types are thread-safe. Keys are 1 byte to 4 KiB long, and values are at most 4 MiB. Both
+ * are {@link io.flaredb.bytes.Bytes}; use {@code Bytes.utf8("...")} to convert a string.
  *
- * <p>Everything runs asynchronously underneath. Futures are completed on the executor of {@link
- * io.flaredb.client.FlareDbOptions}, so a dependent stage may block; some are complete when they
- * are returned. If that executor refuses them it is the common pool, and a network thread only
- * where that has no thread either.
+ * <p>Futures complete on the executor of {@link io.flaredb.client.FlareDbOptions}, so dependent
+ * stages may block. A future may already be complete when it is returned. If the executor rejects a
+ * task, the client uses the common pool, and as a last resort a network thread.
  */
 @NullMarked
 package io.flaredb.client;

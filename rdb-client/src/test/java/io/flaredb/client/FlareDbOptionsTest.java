@@ -25,7 +25,7 @@ class FlareDbOptionsTest {
     }
 
     @Test
-    void changesOneThingAtATime() {
+    void withMethodsChangeOnlyOneSetting() {
         assertThat(defaults.withTimeout(Duration.ofSeconds(1)))
                 .isEqualTo(
                         new FlareDbOptions(
@@ -38,7 +38,7 @@ class FlareDbOptionsTest {
     }
 
     @Test
-    void saysWhatIsAllowed() {
+    void rejectsValuesOutOfRange() {
         assertThatThrownBy(() -> defaults.withTimeout(Duration.ZERO))
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessage("timeout is PT0S; it must be between 1 ms and 1 day");
@@ -52,7 +52,7 @@ class FlareDbOptionsTest {
 
     @Test
     @SuppressWarnings("NullAway")
-    void needsAnExecutor() {
+    void rejectsNullExecutor() {
         assertThatThrownBy(() -> defaults.withExecutor(null))
                 .isInstanceOf(NullPointerException.class)
                 .hasMessage("executor");

@@ -25,34 +25,38 @@ import java.util.Comparator;
 import java.util.List;
 
 /**
- * Opens a placement driver and a store in {@code DIR/pd} and {@code DIR/store}, the layout of
- * {@code flaredb dev}: what was written here can be served there, and the other way round.
+ * Opens an embedded placement driver and store in {@code DIR/pd} and {@code DIR/store}. This is the
+ * layout of {@code flaredb dev}, so either can open the other's data directory.
  */
 public final class EmbeddedFlareDb implements EmbeddedProvider {
-    /** A store without a network has no address. */
+    /** An embedded store has no network address. */
     private static final String NO_ADDRESS = "";
 
-    /** The log since the last flush is applied at the start. */
-    private static final Duration START_LIMIT = Duration.ofMinutes(5);
+    /** Allows time to replay the Raft log since the last flush. */
+    private static final Duration START_TIMEOUT = Duration.ofMinutes(5);
 
-    private static final Duration FAILURE_CHECK = Duration.ofMillis(100);
+    private static final Duration FAILURE_CHECK_INTERVAL = Duration.ofMillis(100);
 
     private final ServerEnvironment driverOptions = ServerEnvironment.DEFAULT;
 
-    /** What its disk may have lost no other store has. */
+    /**
+     * Allows data loss at startup, because there is no other replica from which to recover lost
+     * writes.
+     */
     private final StoreOptions storeOptions =
             StoreOptions.defaults()
                     .withStorage(StorageOptions.ofThisMachine())
                     .withAllowDataLoss(true);
 
-    /** For {@link java.util.ServiceLoader}. */
+    /** Called by {@link java.util.ServiceLoader}. */
     public EmbeddedFlareDb() {}
 
     @Override
     public Backend open(Path dataDir, Timer timer) {
-        refuseIfInterrupted(dataDir); // else the first lock file says so, in its own words
+        // otherwise locking the directory fails with a confusing message
+        checkNotInterrupted(dataDir);
         try {
-            makeFolder(dataDir);
+            prepareDirectory(dataDir);
             FatalErrorLatch fatal = new FatalErrorLatch();
             PlacementDriver driver =
                     PlacementDriver.open(dataDir.resolve("pd"), driverOptions, fatal);
@@ -65,7 +69,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
         } catch (io.flaredb.storage.DataCorruptionException e) {
             throw new CorruptionException(String.valueOf(e.getMessage()), e);
         } catch (StorageException | PdException e) {
-            refuseIfInterrupted(dataDir); // by then a file that was being opened says so
+            checkNotInterrupted(dataDir); // an interrupt can surface as an I/O error
             throw new RequestRejectedException(String.valueOf(e.getMessage()), e);
         }
     }
@@ -73,28 +77,31 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
     private Backend openStore(
             Path dataDir, PlacementDriver driver, FatalErrorLatch fatal, Timer timer) {
         if (!DataDirectory.isDataDirectory(dataDir) && !driver.stores().isEmpty()) {
-            // A new one would hold nothing, and the cluster would know it for good.
+            // A new store would be empty, and would stay registered with the placement driver
+            // permanently.
             throw new RequestRejectedException(
-                    "data folder "
+                    "data directory "
                             + dataDir
-                            + " is not there, but its placement driver knows a store: its records"
-                            + " are elsewhere, and an embedded store has no others");
+                            + " is missing, but the placement driver already"
+                            + " has a registered store; restore the store's"
+                            + " directory to this location");
         }
         StoreNode node = StoreNode.open(dataDir, storeOptions, fatal);
         try {
-            if (node.identity().storeId() != 0) { // before the cluster hears of it
-                requireAllHere(dataDir, node);
+            // check before registering with the placement driver
+            if (node.identity().storeId() != 0) {
+                requireAllKeysLocal(dataDir, node);
             }
-            int missing = node.join(new InProcessPlacement(driver), NO_ADDRESS);
+            int missing = node.join(new InProcessPdClient(driver), NO_ADDRESS);
             if (missing > 0) {
                 throw new RequestRejectedException(
-                        "data folder "
+                        "data directory "
                                 + dataDir
-                                + " belongs to a cluster that waits for "
+                                + " belongs to a cluster that is waiting for "
                                 + missing
-                                + " more stores: an embedded store has no others");
+                                + " more stores; embedded mode supports only one store");
             }
-            requireAllHere(dataDir, node);
+            requireAllKeysLocal(dataDir, node);
             node.start();
             awaitStart(dataDir, node, fatal);
             return new EmbeddedBackend(driver, node, fatal, timer);
@@ -105,22 +112,24 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
     }
 
     /**
-     * @throws CorruptionException if the store meets damage while it applies its log
+     * Waits until every region has a leader.
+     *
+     * @throws CorruptionException if the store detects corruption while it replays its log
      */
     private static void awaitStart(Path dataDir, StoreNode node, FatalErrorLatch fatal) {
         long startNanos = System.nanoTime();
-        while (!node.awaitLeaders(FAILURE_CHECK)) {
-            refuseIfInterrupted(dataDir);
+        while (!node.awaitLeaders(FAILURE_CHECK_INTERVAL)) {
+            checkNotInterrupted(dataDir);
             fatal.check();
-            if (System.nanoTime() - startNanos >= START_LIMIT.toNanos()) {
+            if (System.nanoTime() - startNanos >= START_TIMEOUT.toNanos()) {
                 throw new UnavailableException(
                         "the embedded store in %s has not started after %d minutes"
-                                .formatted(dataDir, START_LIMIT.toMinutes()));
+                                .formatted(dataDir, START_TIMEOUT.toMinutes()));
             }
         }
     }
 
-    private static void refuseIfInterrupted(Path dataDir) {
+    private static void checkNotInterrupted(Path dataDir) {
         if (Thread.currentThread().isInterrupted()) {
             throw new UnavailableException("interrupted while opening " + dataDir);
         }
@@ -130,25 +139,26 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
      * Checks that this store has the only replica of every key, because it cannot reach other
      * stores.
      */
-    private static void requireAllHere(Path dataDir, StoreNode node) {
-        Bytes covered = Bytes.EMPTY; // all keys below it are here
+    private static void requireAllKeysLocal(Path dataDir, StoreNode node) {
+        Bytes covered = Bytes.EMPTY; // all smaller keys are in local regions
         for (Region region : regionsByKey(node)) {
             int replicas = region.getPeersCount();
             if (replicas != 1) {
                 throw new RequestRejectedException(
-                        "data folder %s holds one of %d replicas of region %s: an embedded store has no others"
+                        ("data directory %s has one of %d replicas of region %s; embedded"
+                                        + " mode supports only one store")
                                 .formatted(
                                         dataDir, replicas, Long.toUnsignedString(region.getId())));
             }
             if (!bytes(region.getStartKey()).equals(covered)) {
-                throw notHere(dataDir, covered);
+                throw missingRegion(dataDir, covered);
             }
             if (region.getEndKey().isEmpty()) {
                 return;
             }
             covered = bytes(region.getEndKey());
         }
-        throw notHere(dataDir, covered);
+        throw missingRegion(dataDir, covered);
     }
 
     private static List<Region> regionsByKey(StoreNode node) {
@@ -161,17 +171,19 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
         return Bytes.wrap(key.toByteArray());
     }
 
-    private static RequestRejectedException notHere(Path dataDir, Bytes key) {
+    private static RequestRejectedException missingRegion(Path dataDir, Bytes key) {
         return new RequestRejectedException(
-                "data folder "
+                "data directory "
                         + dataDir
-                        + " lacks keys of its cluster, from "
+                        + " has no region for the keys starting at "
                         + key
-                        + " on: an embedded store has no others to ask");
+                        + "; embedded mode supports only one store");
     }
 
-    /** A folder full of something else is more likely a slip than a wish. */
-    private static void makeFolder(Path dataDir) {
+    /**
+     * Creates the data directory. A directory with unrelated files is rejected as a likely mistake.
+     */
+    private static void prepareDirectory(Path dataDir) {
         try {
             Files.createDirectories(dataDir);
             if (Files.exists(dataDir.resolve("pd")) || Files.exists(dataDir.resolve("store"))) {
@@ -179,15 +191,16 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             }
             if (DataDirectory.isDataDirectory(dataDir)) {
                 throw new RequestRejectedException(
-                        "data folder "
+                        "data directory "
                                 + dataDir
-                                + " is that of a single pd or server: allowed are an empty folder,"
-                                + " or one of an embedded store or flaredb dev");
+                                + " belongs to a standalone pd or server; use an"
+                                + " empty directory, or one created by an embedded"
+                                + " store or flaredb dev");
             }
             DataDirectory.rejectForeignFiles(dataDir);
         } catch (IOException e) {
             throw new RequestRejectedException(
-                    "data folder " + dataDir + " cannot be used: " + e, e);
+                    "data directory " + dataDir + " cannot be used: " + e, e);
         }
     }
 }

@@ -9,8 +9,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What an embedded store must not go on after. A server would end its process; here the process is
- * the caller's, so the store ends alone: every further operation fails. Thread-safe.
+ * Records the first fatal error of an embedded store, after which every operation fails. A server
+ * would exit, but an embedded store must not terminate the application's process. Thread-safe.
  */
 final class FatalErrorLatch implements Consumer<Throwable> {
     private static final Logger log = LoggerFactory.getLogger(FatalErrorLatch.class);
@@ -20,21 +20,23 @@ final class FatalErrorLatch implements Consumer<Throwable> {
     @Override
     public void accept(Throwable failure) {
         if (first.compareAndSet(null, failure)) {
-            log.error("the embedded store stops", failure);
+            log.error("stopping the embedded store after a fatal error", failure);
         }
     }
 
     /**
-     * @throws CorruptionException if there was one
-     * @throws RequestRejectedException if it was the program that had no memory left, or no stack
+     * Throws if a fatal error has occurred.
+     *
+     * @throws RequestRejectedException after a JVM error, such as running out of memory or stack
+     * @throws CorruptionException after any other fatal error
      */
     void check() {
         Throwable failure = first.get();
         for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
             if (cause instanceof VirtualMachineError) {
                 throw new RequestRejectedException(
-                        "the embedded store has stopped: close it and open its folder again, for"
-                                + " this came while it wrote: "
+                        "the embedded store stopped after a JVM error during a write;"
+                                + " close and reopen it. Cause: "
                                 + cause,
                         failure);
             }

@@ -29,14 +29,14 @@ import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
-/** What every FlareDB does with what it is not meant for: the same words, however it is reached. */
+/** Tests limits and invalid arguments. Embedded and remote clients must report the same errors. */
 abstract class EdgeCaseContract extends FlareDbContract {
     static final Bytes KEY = Bytes.utf8("k");
     static final Bytes OTHER = Bytes.utf8("l");
     static final Bytes VALUE = Bytes.utf8("v");
     private static final Bytes LONGEST_KEY = filled(4 * 1024);
     private static final Bytes LONGEST_VALUE = filled(4 * 1024 * 1024);
-    private static final long HIGH = Long.MIN_VALUE; // of unsigned numbers a large one
+    private static final long HIGH = Long.MIN_VALUE; // 2^63 as an unsigned number
 
     private static Bytes filled(int sizeBytes) {
         byte[] bytes = new byte[sizeBytes];
@@ -44,7 +44,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
         return Bytes.wrap(bytes);
     }
 
-    /** One operation, both ways. */
+    /** An operation in its blocking and asynchronous forms. */
     record Call(String name, Runnable blocking, @Nullable Supplier<CompletableFuture<?>> async) {
         Call(String name, Runnable blocking) {
             this(name, blocking, null);
@@ -161,7 +161,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
         entries.forEach(entry -> {});
     }
 
-    List<Call> questions() {
+    List<Call> metadataReads() {
         var tso = db().tso();
         var cluster = db().cluster();
         return List.of(
@@ -172,8 +172,12 @@ abstract class EdgeCaseContract extends FlareDbContract {
                 new Call("regions", cluster::regions, () -> cluster.async().regions()));
     }
 
-    /** That a call fails, and how, both ways; and that its asynchronous form throws nothing. */
-    static void fails(List<Call> calls, Class<? extends Throwable> kind, @Nullable String message) {
+    /**
+     * Asserts that both forms of each call fail in the same way, and that the asynchronous form
+     * does not throw.
+     */
+    static void assertFails(
+            List<Call> calls, Class<? extends Throwable> kind, @Nullable String message) {
         for (Call call : calls) {
             Throwable thrown = catchThrowable(call.blocking()::run);
             assertThat(thrown).as(call.name()).isInstanceOf(kind);
@@ -184,7 +188,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
             if (async != null) {
                 Throwable failed = failureOf(async.get());
                 assertThat(failed).as("async " + call.name()).isInstanceOf(kind);
-                if (kind != NullPointerException.class) { // the JVM's own may lack it
+                if (kind != NullPointerException.class) { // the JVM may omit its message
                     assertThat(failed).as("async " + call.name()).hasMessage(thrown.getMessage());
                 }
             }
@@ -202,20 +206,20 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
-    void refusesWhatIsNoKeyWhereverOneIsGiven() {
-        fails(
+    void rejectsInvalidKeyInEveryOperation() {
+        assertFails(
                 onKey(Bytes.EMPTY),
                 InvalidRequestException.class,
                 "key is empty; it must be between 1 and 4096 bytes");
-        fails(
+        assertFails(
                 onKey(LONGEST_KEY.next()),
                 InvalidRequestException.class,
                 "key is 4097 bytes; the maximum is 4096");
     }
 
     @Test
-    void refusesAValueThatIsTooLongWhereverOneIsGiven() {
-        fails(
+    void rejectsOversizedValueInEveryOperation() {
+        assertFails(
                 onValue(LONGEST_VALUE.next()),
                 InvalidRequestException.class,
                 "value is 4194305 bytes; the maximum is 4194304");
@@ -225,13 +229,13 @@ abstract class EdgeCaseContract extends FlareDbContract {
 
     @Test
     @SuppressWarnings("NullAway")
-    void takesNoNullAndLosesNothingByIt() {
-        fails(onKey(null), NullPointerException.class, null);
-        fails(onValue(null), NullPointerException.class, null);
-        fails(scans(null, 1), NullPointerException.class, null);
-        fails(counts(null), NullPointerException.class, null);
-        fails(rangeDeletes(null), NullPointerException.class, null);
-        fails(
+    void rejectsNullArgumentsWithoutSideEffects() {
+        assertFails(onKey(null), NullPointerException.class, null);
+        assertFails(onValue(null), NullPointerException.class, null);
+        assertFails(scans(null, 1), NullPointerException.class, null);
+        assertFails(counts(null), NullPointerException.class, null);
+        assertFails(rangeDeletes(null), NullPointerException.class, null);
+        assertFails(
                 List.of(
                         new Call(
                                 "batchGet",
@@ -259,11 +263,11 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
-    void takesAnyNumberOfEntriesForALimitButANegativeOne() {
+    void acceptsAnyNonNegativeScanLimit() {
         db().raw().put(KEY, VALUE);
         db().cas().put(KEY, 0, VALUE);
 
-        fails(
+        assertFails(
                 scans(KeyRange.ALL, -1),
                 InvalidRequestException.class,
                 "limit is -1; it must not be negative");
@@ -274,22 +278,22 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
-    void scansFromTheStartToBeforeTheEnd() {
+    void scanIncludesStartAndExcludesEnd() {
         List<Bytes> keys = List.of(KEY, OTHER, LONGEST_KEY);
         keys.forEach(key -> db().raw().put(key, VALUE));
         keys.forEach(key -> db().cas().put(key, 0, VALUE));
 
-        finds(new KeyRange(KEY, OTHER), KEY);
-        finds(new KeyRange(KEY.next(), OTHER.next()), OTHER);
-        finds(new KeyRange(KEY, Bytes.EMPTY), KEY, OTHER, LONGEST_KEY);
-        finds(new KeyRange(Bytes.EMPTY, LONGEST_KEY), KEY, OTHER);
-        finds(new KeyRange(OTHER.next(), LONGEST_KEY.next()), LONGEST_KEY);
-        finds(new KeyRange(LONGEST_KEY.next(), Bytes.EMPTY));
-        finds(new KeyRange(KEY, KEY));
-        finds(new KeyRange(OTHER, KEY));
+        assertScanReturns(new KeyRange(KEY, OTHER), KEY);
+        assertScanReturns(new KeyRange(KEY.next(), OTHER.next()), OTHER);
+        assertScanReturns(new KeyRange(KEY, Bytes.EMPTY), KEY, OTHER, LONGEST_KEY);
+        assertScanReturns(new KeyRange(Bytes.EMPTY, LONGEST_KEY), KEY, OTHER);
+        assertScanReturns(new KeyRange(OTHER.next(), LONGEST_KEY.next()), LONGEST_KEY);
+        assertScanReturns(new KeyRange(LONGEST_KEY.next(), Bytes.EMPTY));
+        assertScanReturns(new KeyRange(KEY, KEY));
+        assertScanReturns(new KeyRange(OTHER, KEY));
     }
 
-    private void finds(KeyRange range, Bytes... keys) {
+    private void assertScanReturns(KeyRange range, Bytes... keys) {
         assertThat(db().raw().scan(range, 10)).extracting(KeyValue::key).containsExactly(keys);
         assertThat(db().raw().scan(range)).extracting(KeyValue::key).containsExactly(keys);
         assertThat(db().raw().async().scan(range, 10).join()).hasSize(keys.length);
@@ -301,22 +305,22 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
-    void refusesBoundsThatAreNextToNoKey() {
+    void rejectsOversizedRangeBound() {
         Bytes tooLong = LONGEST_KEY.next().next();
         KeyRange from = new KeyRange(tooLong, Bytes.EMPTY);
         KeyRange to = new KeyRange(Bytes.EMPTY, tooLong);
-        String start = "start key is 4098 bytes: allowed are at most 4097";
-        String end = "end key is 4098 bytes: allowed are at most 4097";
-        fails(scans(from, 1), InvalidRequestException.class, start);
-        fails(lazyScans(from), InvalidRequestException.class, start);
-        fails(scans(to, 1), InvalidRequestException.class, end);
-        fails(lazyScans(to), InvalidRequestException.class, end);
-        fails(counts(from), InvalidRequestException.class, start);
-        fails(rangeDeletes(to), InvalidRequestException.class, end);
+        String start = "start key is 4098 bytes; the maximum is 4097";
+        String end = "end key is 4098 bytes; the maximum is 4097";
+        assertFails(scans(from, 1), InvalidRequestException.class, start);
+        assertFails(lazyScans(from), InvalidRequestException.class, start);
+        assertFails(scans(to, 1), InvalidRequestException.class, end);
+        assertFails(lazyScans(to), InvalidRequestException.class, end);
+        assertFails(counts(from), InvalidRequestException.class, start);
+        assertFails(rangeDeletes(to), InvalidRequestException.class, end);
     }
 
     @Test
-    void readsAnewWithEachIterationAndEndsWithAnException() {
+    void eachIteratorStartsNewScanAndThrowsWhenExhausted() {
         Iterable<KeyValue> entries = db().raw().scan(KeyRange.ALL);
         assertThat(entries).isEmpty();
         db().raw().put(KEY, VALUE);
@@ -329,7 +333,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
-    void handsOutWhatNobodyCanChange() {
+    void returnsUnmodifiableCollections() {
         db().raw().put(KEY, VALUE);
         assertThat(db().raw().scan(KeyRange.ALL, 1)).isUnmodifiable();
         assertThat(
@@ -340,16 +344,16 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
-    void takesTheLargestBatchesAndNotAByteMore() {
+    void enforcesBatchByteLimitExactly() {
         Map<Bytes, Bytes> largest = new LinkedHashMap<>();
-        for (int i = 0; i < 4; i++) { // 16 MiB with the keys
+        for (int i = 0; i < 4; i++) { // 16 MiB including the keys
             largest.put(Bytes.utf8("k" + i), Bytes.wrap(new byte[4 * 1024 * 1024 - 2]));
         }
         db().raw().batchPut(largest);
         assertThat(db().raw().batchGet(largest.keySet())).isEqualTo(largest);
         largest.put(KEY, Bytes.EMPTY);
         String tooLarge = "batch has 16777217 bytes; the maximum is 16777216";
-        fails(
+        assertFails(
                 List.of(
                         new Call(
                                 "batchPut",
@@ -369,28 +373,29 @@ abstract class EdgeCaseContract extends FlareDbContract {
 
         List<CasOperation> more = new ArrayList<>();
         largest.forEach((key, value) -> more.add(CasOperation.swap(key, 0, value)));
-        fails(
+        assertFails(
                 List.of(batch(more.toArray(CasOperation[]::new))),
                 InvalidRequestException.class,
                 tooLarge);
     }
 
     @Test
-    void asksForTheMostKeysAndNotForOneMore() {
+    void enforcesBatchEntryLimitExactly() {
         List<Bytes> keys =
                 IntStream.rangeClosed(0, 10_000)
                         .mapToObj(i -> Bytes.utf8(("%05d" + "x".repeat(1_600)).formatted(i)))
                         .toList();
-        List<Bytes> most = new ArrayList<>(keys.subList(0, 10_000));
-        db().raw().put(most.getLast(), VALUE);
-        assertThat(db().raw().batchGet(most)).containsExactly(Map.entry(most.getLast(), VALUE));
-        most.addAll(keys.subList(0, 5_000)); // each counts once
-        assertThat(db().raw().batchGet(most)).hasSize(1);
+        List<Bytes> maxKeys = new ArrayList<>(keys.subList(0, 10_000));
+        db().raw().put(maxKeys.getLast(), VALUE);
+        assertThat(db().raw().batchGet(maxKeys))
+                .containsExactly(Map.entry(maxKeys.getLast(), VALUE));
+        maxKeys.addAll(keys.subList(0, 5_000)); // duplicates count once
+        assertThat(db().raw().batchGet(maxKeys)).hasSize(1);
 
         String tooMany = "batch has 10001 entries; the maximum is 10000";
         Map<Bytes, Bytes> entries = new LinkedHashMap<>();
         keys.forEach(key -> entries.put(key, Bytes.EMPTY));
-        fails(
+        assertFails(
                 List.of(
                         new Call(
                                 "batchGet",
@@ -405,27 +410,27 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
-    void doesNothingForNothingAndRefusesAnEmptyBatchOfSwaps() {
+    void acceptsEmptyRawBatchAndRejectsEmptyCasBatch() {
         db().raw().batchPut(Map.of());
         assertThat(db().raw().batchGet(List.of())).isEmpty();
         assertThat(db().raw().scan(KeyRange.ALL, 1)).isEmpty();
-        fails(
+        assertFails(
                 List.of(batch()),
                 InvalidRequestException.class,
                 "batch is empty; it must have between 1 and 1000 operations");
     }
 
     @Test
-    void refusesABatchWithAKeyTwice() {
-        fails(
+    void rejectsCasBatchWithDuplicateKey() {
+        assertFails(
                 List.of(batch(CasOperation.check(KEY, 0), CasOperation.swap(KEY, 0, VALUE))),
                 InvalidRequestException.class,
-                "batch has key \"k\" twice: allowed is one operation for each key");
+                "batch contains key \"k\" twice; use one operation per key");
         assertThat(db().cas().get(KEY)).isEmpty();
     }
 
     @Test
-    void countsVersionsAsUnsignedNumbers() {
+    void treatsVersionsAsUnsigned() {
         restart(store -> StoredVersions.put(store, KEY, Long.MAX_VALUE, VALUE));
 
         assertThat(db().cas().put(KEY, HIGH, OTHER))
@@ -450,11 +455,11 @@ abstract class EdgeCaseContract extends FlareDbContract {
     }
 
     @Test
-    void refusesAVersionAboveTheLargest() {
+    void rejectsWriteThatWouldOverflowVersion() {
         restart(store -> StoredVersions.put(store, KEY, -1, VALUE));
         String none = "key \"k\" has no version left above 18446744073709551615";
 
-        fails(
+        assertFails(
                 List.of(
                         new Call(
                                 "put",
@@ -472,7 +477,7 @@ abstract class EdgeCaseContract extends FlareDbContract {
         assertThat(db().cas().get(KEY)).contains(new VersionedValue(-1, VALUE));
         assertThat(db().cas().get(OTHER)).isEmpty();
         assertThat(db().cas().delete(KEY, -1)).isEqualTo(new CasResult.Swapped(0));
-        fails(
+        assertFails(
                 List.of(
                         new Call(
                                 "put",

@@ -7,7 +7,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The contract in the caller's own process. */
+/** Runs the API contract against an embedded store. */
 class EmbeddedContractTest extends LifecycleContract {
     @TempDir Path dataDir;
     private FlareDb db;

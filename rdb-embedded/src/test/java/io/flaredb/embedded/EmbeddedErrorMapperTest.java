@@ -26,7 +26,7 @@ class EmbeddedErrorMapperTest {
                 .isInstanceOfSatisfying(
                         RetryableException.class,
                         failure ->
-                                assertThat(failure.pauseNanos())
+                                assertThat(failure.minDelayNanos())
                                         .isEqualTo(TimeUnit.MILLISECONDS.toNanos(20)));
     }
 

@@ -34,8 +34,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Isolated;
 
-/** The data folder of an embedded store. */
-@Isolated("looks at all threads of the process")
+/** Tests opening an embedded store and validating its data directory. */
+@Isolated("inspects all threads of the process")
 class EmbeddedFlareDbTest {
     private static final Bytes KEY = Bytes.utf8("k");
     private static final Bytes VALUE = Bytes.utf8("v");
@@ -47,7 +47,7 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void makesItsFolder() {
+    void createsDataDirectory() {
         Path dataDir = dir.resolve("a/b");
         try (FlareDb db = open(dataDir)) {
             db.raw().put(KEY, VALUE);
@@ -57,12 +57,12 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void writesNothingOnceTheFunctionOfAnUpdateHasTakenAllTheTime() {
-        FlareDbOptions impatient = FlareDbContract.OPTIONS.withTimeout(Duration.ofSeconds(1));
-        try (FlareDb db = FlareDb.openEmbedded(dir, impatient)) {
+    void doesNotWriteWhenUpdateFunctionExceedsDeadline() {
+        FlareDbOptions shortTimeout = FlareDbContract.OPTIONS.withTimeout(Duration.ofSeconds(1));
+        try (FlareDb db = FlareDb.openEmbedded(dir, shortTimeout)) {
             Function<Optional<Bytes>, Bytes> slow =
                     value -> {
-                        await().until(Deadline.after(impatient.timeout())::isExpired);
+                        await().until(Deadline.after(shortTimeout.timeout())::isExpired);
                         return VALUE;
                     };
             assertThatThrownBy(() -> db.cas().update(KEY, slow))
@@ -73,7 +73,7 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void refusesAFolderThatIsOpen() {
+    void rejectsDirectoryInUse() {
         try (FlareDb first = open(dir)) {
             first.raw().put(KEY, VALUE);
 
@@ -86,7 +86,7 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void refusesACopyOfAFolderThatIsOpen() throws Exception {
+    void rejectsCopyOfDirectoryInUse() throws Exception {
         Path original = dir.resolve("original");
         Path copy = dir.resolve("copy");
         open(original).close();
@@ -105,7 +105,7 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void refusesAFolderOfSomethingElse() throws Exception {
+    void rejectsDirectoryWithUnrelatedFiles() throws Exception {
         Files.writeString(dir.resolve("thesis.tex"), "precious");
 
         assertThatThrownBy(() -> open(dir))
@@ -118,7 +118,7 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void refusesAFile() throws Exception {
+    void rejectsRegularFile() throws Exception {
         Path file = Files.writeString(dir.resolve("file"), "");
 
         assertThatThrownBy(() -> open(file))
@@ -127,7 +127,7 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void refusesTheStoreOfAnotherCluster() throws Exception {
+    void rejectsStoreOfAnotherCluster() throws Exception {
         open(dir.resolve("a")).close();
         open(dir.resolve("b")).close();
         Path own = dir.resolve("a/store");
@@ -139,16 +139,16 @@ class EmbeddedFlareDbTest {
                 .isInstanceOf(RequestRejectedException.class)
                 .hasMessageContaining("cluster");
 
-        Files.move(own, foreign); // neither has suffered, and nothing is left open
+        Files.move(own, foreign); // both are intact and unlocked
         Files.move(dir.resolve("kept"), own);
         open(dir.resolve("a")).close();
         open(dir.resolve("b")).close();
     }
 
     @Test
-    void worksInAFolderThatAServerHasCutIntoRegions() {
-        InitialRegions cut = new InitialRegions(1, List.of(Bytes.utf8("h"), Bytes.utf8("p")));
-        LocalCluster.start(dir, StoreOptions.defaults().withInitialRegions(cut)).close();
+    void opensDirectoryWithSeveralRegions() {
+        InitialRegions split = new InitialRegions(1, List.of(Bytes.utf8("h"), Bytes.utf8("p")));
+        LocalCluster.start(dir, StoreOptions.defaults().withInitialRegions(split)).close();
         Map<Bytes, Bytes> entries = new LinkedHashMap<>();
         for (String letter : List.of("z", "a", "i", "b", "q")) {
             entries.put(Bytes.utf8(letter), VALUE);
@@ -178,7 +178,7 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void refusesAPlacementDriverWhoseStoreIsElsewhere() throws Exception {
+    void rejectsMissingStoreDirectory() throws Exception {
         Path store = dir.resolve("data/store");
         Path elsewhere = dir.resolve("elsewhere");
         open(dir.resolve("data")).close();
@@ -188,10 +188,11 @@ class EmbeddedFlareDbTest {
             assertThatThrownBy(() -> open(dir.resolve("data")))
                     .isInstanceOf(RequestRejectedException.class)
                     .hasMessage(
-                            "data folder "
+                            "data directory "
                                     + store
-                                    + " is not there, but its placement driver knows a store: its"
-                                    + " records are elsewhere, and an embedded store has no others");
+                                    + " is missing, but the placement driver already"
+                                    + " has a registered store; restore the store's"
+                                    + " directory to this location");
             assertThat(store).doesNotExist();
         }
 
@@ -202,22 +203,23 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void refusesAStoreWithAPartOfTheKeys() {
-        InitialRegions cut = new InitialRegions(1, List.of(Bytes.utf8("h"), Bytes.utf8("p")));
-        LocalCluster.start(dir, StoreOptions.defaults().withInitialRegions(cut)).close();
-        for (String gone : List.of("p", "h", "")) {
-            forgetRegionFrom(Bytes.utf8(gone));
+    void rejectsStoreThatDoesNotCoverAllKeys() {
+        InitialRegions split = new InitialRegions(1, List.of(Bytes.utf8("h"), Bytes.utf8("p")));
+        LocalCluster.start(dir, StoreOptions.defaults().withInitialRegions(split)).close();
+        for (String startKey : List.of("p", "h", "")) {
+            removeRegionStartingAt(Bytes.utf8(startKey));
 
             assertThatThrownBy(() -> open(dir))
                     .isInstanceOf(RequestRejectedException.class)
                     .hasMessage(
-                            "data folder %s lacks keys of its cluster, from \"%s\" on: an embedded store has no others to ask"
-                                    .formatted(dir.resolve("store"), gone));
+                            ("data directory %s has no region for the keys starting at \"%s\";"
+                                            + " embedded mode supports only one store")
+                                    .formatted(dir.resolve("store"), startKey));
         }
     }
 
-    /** As if it had moved to another store. */
-    private void forgetRegionFrom(Bytes start) {
+    /** Removes a region as if it had moved to another store. */
+    private void removeRegionStartingAt(Bytes start) {
         try (StorageEngine store =
                 StorageEngine.open(dir.resolve("store"), StoreOptions.defaults().storage())) {
             store.regions()
@@ -231,7 +233,7 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void keepsNoProgramFromEnding() {
+    void startsOnlyDaemonThreads() {
         Set<Thread> before = Thread.getAllStackTraces().keySet();
         try (FlareDb db = open(dir)) {
             db.raw().async().put(KEY, VALUE).join();
@@ -244,7 +246,7 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void saysThatAnInterruptEndedTheOpeningAndOpensAgain() {
+    void canBeOpenedAgainAfterInterruptedOpen() {
         Thread.currentThread().interrupt();
         Throwable thrown = catchThrowable(() -> open(dir));
         assertThat(Thread.interrupted()).isTrue();
@@ -259,8 +261,8 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    @SuppressWarnings("NullAway") // as a caller may do who does not have it checked
-    void opensNothingWithoutOptions() {
+    @SuppressWarnings("NullAway") // simulates a caller without null checking
+    void rejectsNullOptions() {
         assertThatThrownBy(() -> FlareDb.openEmbedded(dir, null))
                 .isInstanceOf(NullPointerException.class)
                 .hasMessage("options");
@@ -271,7 +273,7 @@ class EmbeddedFlareDbTest {
     }
 
     @Test
-    void sharesItsFolderWithServers() {
+    void usesSameDirectoryLayoutAsServers() {
         try (FlareDb db = open(dir)) {
             db.raw().put(KEY, VALUE);
             db.cas().put(KEY, 0, VALUE);

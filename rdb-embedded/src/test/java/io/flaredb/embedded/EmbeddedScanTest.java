@@ -12,22 +12,22 @@ import java.time.Duration;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A scan is read page by page, on the thread that waits for it. */
+/** A blocking scan reads page by page on the calling thread. */
 class EmbeddedScanTest {
     private static final Bytes VALUE = Bytes.wrap(new byte[4 * 1024 * 1024]);
-    private static final FlareDbOptions VERY_IMPATIENT =
+    private static final FlareDbOptions ONE_MILLISECOND_TIMEOUT =
             FlareDbOptions.defaults().withTimeout(Duration.ofMillis(1));
 
     @TempDir Path dir;
 
     @Test
-    void endsBetweenPagesAtItsDeadline() {
+    void checksDeadlineBetweenPages() {
         try (FlareDb db = FlareDb.openEmbedded(dir, FlareDbContract.OPTIONS)) {
-            for (int i = 0; i < 10; i++) { // nobody reads 40 MB in a millisecond
+            for (int i = 0; i < 10; i++) { // 40 MB cannot be read in a millisecond
                 db.raw().put(Bytes.utf8("k" + i), VALUE);
             }
         }
-        try (FlareDb db = FlareDb.openEmbedded(dir, VERY_IMPATIENT)) {
+        try (FlareDb db = FlareDb.openEmbedded(dir, ONE_MILLISECOND_TIMEOUT)) {
             assertThatThrownBy(() -> db.raw().scan(KeyRange.ALL, 10))
                     .isInstanceOf(UnavailableException.class)
                     .hasMessage("the embedded store has not responded (gave up after 1 ms)");

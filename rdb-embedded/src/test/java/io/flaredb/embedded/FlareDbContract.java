@@ -33,9 +33,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What every FlareDB does, however it is reached. */
+/** Tests the API behavior that embedded and remote clients have in common. */
 abstract class FlareDbContract {
-    /** What a loaded machine does not exceed. */
+    /** A timeout that is sufficient even on a loaded machine. */
     static final FlareDbOptions OPTIONS =
             FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(60));
 
@@ -43,17 +43,19 @@ abstract class FlareDbContract {
     private static final Bytes VALUE = key("v");
     private static final Bytes OTHER = key("w");
 
-    /** The FlareDB under test: empty, and closed after the test. */
+    /**
+     * Returns the client under test. Its store is initially empty, and it is closed after the test.
+     */
     abstract FlareDb db();
 
     /**
-     * Ends the store as its owner would, and brings it back with its data.
+     * Shuts the store down gracefully and restarts it with its data.
      *
-     * @param whileDown gets the store's data folder
+     * @param whileDown receives the store's data directory
      */
     abstract void restart(Consumer<Path> whileDown);
 
-    /** Opens the FlareDB again that a test has closed. */
+    /** Reopens the client after a test has closed it. */
     abstract void reopen();
 
     private static Bytes key(String text) {
@@ -71,7 +73,7 @@ abstract class FlareDbContract {
     private static final CasResult ABSENT = new CasResult.Conflict(0, Optional.empty());
 
     @Test
-    void readsWhatWasPut() {
+    void putsGetsAndDeletesKey() {
         assertThat(db().raw().get(KEY)).isEmpty();
         db().raw().put(KEY, VALUE);
         assertThat(db().raw().get(KEY)).contains(VALUE);
@@ -83,7 +85,7 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void tellsAnEmptyValueFromNone() {
+    void distinguishesEmptyValueFromMissingKey() {
         db().raw().put(KEY, Bytes.EMPTY);
         assertThat(db().raw().get(KEY)).contains(Bytes.EMPTY);
         assertThat(db().raw().batchGet(List.of(KEY))).containsEntry(KEY, Bytes.EMPTY);
@@ -94,7 +96,7 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void takesTheLongestKeyAndValueAndNotAByteMore() {
+    void enforcesKeyAndValueSizeLimitsExactly() {
         Bytes longestKey = Bytes.wrap(new byte[4 * 1024]);
         Bytes longestValue = Bytes.wrap(new byte[4 * 1024 * 1024]);
         db().raw().put(longestKey, longestValue);
@@ -111,7 +113,7 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void keepsRawAndVersionedKeysApart() {
+    void separatesRawAndCasKeySpaces() {
         db().raw().put(KEY, VALUE);
         assertThat(db().cas().get(KEY)).isEmpty();
         assertThat(db().cas().put(KEY, 0, OTHER)).isEqualTo(swapped(1));
@@ -131,24 +133,24 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void bringsALargeValueToEachOfManyConflictsAtOnce() {
+    void returnsLargeValueForManyConcurrentConflicts() {
         Bytes large = Bytes.wrap(new byte[1024 * 1024]);
         db().cas().put(KEY, 0, large);
 
-        List<CompletableFuture<CasResult>> refused =
-                IntStream.range(0, 60).mapToObj(this::refused).toList();
+        List<CompletableFuture<CasResult>> conflicting =
+                IntStream.range(0, 60).mapToObj(this::conflicting).toList();
 
-        assertThat(refused).allMatch(result -> result.join().equals(conflict(1, large)));
+        assertThat(conflicting).allMatch(result -> result.join().equals(conflict(1, large)));
     }
 
-    private CompletableFuture<CasResult> refused(int i) {
+    private CompletableFuture<CasResult> conflicting(int i) {
         return i % 2 == 0
                 ? db().cas().async().put(KEY, 9, VALUE)
                 : db().cas().async().delete(KEY, 9);
     }
 
     @Test
-    void neverRepeatsAVersion() {
+    void neverReusesVersion() {
         db().cas().put(KEY, 0, VALUE);
         db().cas().put(KEY, 1, VALUE);
 
@@ -161,7 +163,7 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void carriesOutABatchWhole() {
+    void appliesCasBatchAtomically() {
         db().cas().put(KEY, 0, VALUE);
         db().cas().put(OTHER, 0, VALUE);
 
@@ -187,11 +189,12 @@ abstract class FlareDbContract {
         assertThat(db().cas().get(KEY)).contains(new VersionedValue(2, OTHER));
         assertThat(db().cas().get(VALUE)).map(VersionedValue::value).contains(OTHER);
         assertThat(db().cas().get(OTHER)).isEmpty();
-        assertThat(db().cas().put(OTHER, 0, VALUE)).isEqualTo(swapped(2)); // never 1 again
+        // version 1 is not reused
+        assertThat(db().cas().put(OTHER, 0, VALUE)).isEqualTo(swapped(2));
     }
 
     @Test
-    void doesNothingOfABatchThatMeetsAnotherVersion() {
+    void conflictingCasBatchChangesNothing() {
         db().cas().put(KEY, 0, VALUE);
         List<CasOperation> batch =
                 List.of(
@@ -209,7 +212,7 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void takesTheLargestBatchAndNotAnOperationMore() {
+    void enforcesCasBatchOperationLimitExactly() {
         List<CasOperation> operations =
                 IntStream.rangeClosed(0, 1_000)
                         .mapToObj(i -> CasOperation.swap(key("key" + i), 0, VALUE))
@@ -224,7 +227,7 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void letsOneOfManySwapsWin() {
+    void exactlyOneConcurrentCompareAndSwapSucceeds() {
         List<CompletableFuture<CasResult>> swaps =
                 IntStream.range(0, 50)
                         .mapToObj(i -> db().cas().async().put(KEY, 0, key("writer " + i)))
@@ -239,7 +242,7 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void losesNoUpdateAmongMany() {
+    void losesNoConcurrentUpdate() {
         List<CompletableFuture<VersionedValue>> updates =
                 IntStream.range(0, 40)
                         .mapToObj(i -> db().cas().async().update(KEY, FlareDbContract::plusOne))
@@ -257,21 +260,21 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void readsAndWritesManyKeysAtOnce() {
+    void readsAndWritesLargeBatch() {
         Map<Bytes, Bytes> entries = new LinkedHashMap<>();
         IntStream.range(0, 10_000).forEach(i -> entries.put(key("key" + i), key("value" + i)));
         db().raw().batchPut(entries);
 
-        List<Bytes> asked = new ArrayList<>(entries.keySet());
-        asked.set(3, key("nowhere"));
-        Map<Bytes, Bytes> found = db().raw().batchGet(asked);
+        List<Bytes> requested = new ArrayList<>(entries.keySet());
+        requested.set(3, key("nowhere"));
+        Map<Bytes, Bytes> found = db().raw().batchGet(requested);
         assertThat(found).hasSize(9_999).doesNotContainKey(key("nowhere"));
         assertThat(new ArrayList<>(found.keySet()))
-                .isEqualTo(asked.stream().filter(entries::containsKey).toList());
+                .isEqualTo(requested.stream().filter(entries::containsKey).toList());
     }
 
     @Test
-    void readsMoreThanFitsOneAnswer() {
+    void readsResultThatExceedsOneResponse() {
         Bytes large = Bytes.wrap(new byte[3 * 1024 * 1024]);
         List<Bytes> keys = IntStream.range(0, 8).mapToObj(i -> key("large" + i)).toList();
         keys.forEach(key -> db().raw().put(key, large));
@@ -325,14 +328,14 @@ abstract class FlareDbContract {
 
     @ParameterizedTest
     @ValueSource(ints = {0, -1, 262_145})
-    void refusesACountOfTimestampsThatIsOutOfRange(int count) {
+    void rejectsTimestampCountOutOfRange(int count) {
         assertThatThrownBy(() -> db().tso().next(count))
                 .isInstanceOf(InvalidRequestException.class)
-                .hasMessage("count is " + count + ": allowed are 1 to 262144");
+                .hasMessage("count is " + count + "; it must be between 1 and 262144");
     }
 
     @Test
-    void givesEachTimestampOnce() throws Exception {
+    void issuesUniqueTimestamps() throws Exception {
         ConcurrentSkipListSet<Long> seen = new ConcurrentSkipListSet<>();
         List<Thread> callers = new ArrayList<>();
         for (int i = 0; i < 8; i++) {
@@ -358,7 +361,7 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void describesItself() {
+    void reportsClusterMetadata() {
         assertThat(db().cluster().clusterId()).isNotZero();
         Awaitility.await()
                 .untilAsserted(() ->
@@ -377,7 +380,7 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void keepsEverythingOverARestart() {
+    void preservesStateAcrossRestart() {
         db().raw().put(KEY, VALUE);
         db().cas().put(KEY, 0, VALUE);
         db().cas().delete(KEY, 1);
@@ -389,13 +392,14 @@ abstract class FlareDbContract {
 
         assertThat(db().raw().get(KEY)).contains(VALUE);
         assertThat(db().cas().get(KEY)).contains(new VersionedValue(2, VALUE));
-        assertThat(db().cas().put(OTHER, 0, VALUE)).isEqualTo(swapped(2)); // above the floor
+        // above the deleted-version high-water mark
+        assertThat(db().cas().put(OTHER, 0, VALUE)).isEqualTo(swapped(2));
         assertThat(db().cluster().clusterId()).isEqualTo(clusterId);
         assertThat(db().tso().next()).isGreaterThan(timestamp);
     }
 
     @Test
-    void refusesWorkOnceClosed() {
+    void rejectsOperationsAfterClose() {
         FlareDb db = db();
         db.close();
         db.close();
@@ -408,15 +412,15 @@ abstract class FlareDbContract {
     }
 
     @Test
-    void endsWhatIsUnderWayWhenClosed() {
-        List<CompletableFuture<?>> underWay = new ArrayList<>();
+    void completesInFlightOperationsOnClose() {
+        List<CompletableFuture<?>> inFlight = new ArrayList<>();
         for (int i = 0; i < 200; i++) {
-            underWay.add(db().raw().async().put(key("key" + i), VALUE));
-            underWay.add(db().raw().async().get(key("key" + i)));
-            underWay.add(db().tso().async().next());
+            inFlight.add(db().raw().async().put(key("key" + i), VALUE));
+            inFlight.add(db().raw().async().get(key("key" + i)));
+            inFlight.add(db().tso().async().next());
         }
         db().close();
 
-        Awaitility.await().until(() -> underWay.stream().allMatch(CompletableFuture::isDone));
+        Awaitility.await().until(() -> inFlight.stream().allMatch(CompletableFuture::isDone));
     }
 }

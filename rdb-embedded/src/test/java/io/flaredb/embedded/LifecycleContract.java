@@ -31,10 +31,13 @@ import java.util.stream.IntStream;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Test;
 
-/** How what every FlareDB does ends: by its function, by being given up, by closing. */
+/**
+ * Tests failing update functions, cancellation, interrupts and closing for embedded and remote
+ * clients.
+ */
 abstract class LifecycleContract extends EdgeCaseContract {
     @Test
-    void throwsWhatTheFunctionOfAnUpdateThrows() {
+    void rethrowsExceptionOfUpdateFunction() {
         db().cas().put(KEY, 0, VALUE);
         RuntimeException thrown = new IllegalArgumentException("no");
         Function<Optional<Bytes>, Bytes> throwing =
@@ -55,7 +58,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
     }
 
     @Test
-    void mayBeUsedByTheFunctionOfAnUpdate() {
+    void allowsNestedOperationsInUpdateFunction() {
         Function<Optional<Bytes>, Bytes> nested =
                 value -> {
                     db().raw().put(OTHER, VALUE);
@@ -67,7 +70,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
     }
 
     @Test
-    void readsTheSameOnAnyReplicaWhereThereIsOne() {
+    void staleReadsAreCurrentWithOneReplica() {
         var raw = db().raw().stale();
         var cas = db().cas().stale();
         raw.put(KEY, VALUE);
@@ -84,7 +87,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
     }
 
     @Test
-    void givesTimestampsInARow() {
+    void returnsConsecutiveTimestamps() {
         long first = db().tso().next();
         TimestampRange range = db().tso().async().next(3).join();
         assertThat(Long.compareUnsigned(range.first(), first)).isPositive();
@@ -94,7 +97,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
     }
 
     @Test
-    void goesOnWithWhatIsCancelled() {
+    void cancellingFutureDoesNotStopOperation() {
         CompletableFuture<Void> put = db().raw().async().put(KEY, VALUE);
         CompletableFuture<CasResult> swap = db().cas().async().put(KEY, 0, VALUE);
         CompletableFuture<VersionedValue> update = db().cas().async().update(OTHER, old -> VALUE);
@@ -120,10 +123,10 @@ abstract class LifecycleContract extends EdgeCaseContract {
     }
 
     @Test
-    void endsReadsOfAnInterruptedThread() {
+    void failsReadsOfInterruptedThread() {
         db().raw().put(KEY, VALUE);
         db().cas().put(KEY, 0, VALUE);
-        List<Call> reads = new ArrayList<>(questions());
+        List<Call> reads = new ArrayList<>(metadataReads());
         reads.addAll(scans(KeyRange.ALL, 10));
         reads.addAll(lazyScans(KeyRange.ALL));
         reads.addAll(counts(KeyRange.ALL));
@@ -143,35 +146,40 @@ abstract class LifecycleContract extends EdgeCaseContract {
     }
 
     @Test
-    void carriesOutWritesOfAnInterruptedThread() {
+    void appliesWritesOfInterruptedThread() {
         var swapped = new WriteOutcome.Swap(new CasResult.Swapped(1));
         var batch = new CasBatchResult.Swapped(Map.of(OTHER, 1L));
-        settles(() -> db().raw().put(KEY, VALUE), new WriteOutcome.Written());
-        settles(() -> db().raw().batchPut(Map.of(OTHER, VALUE)), new WriteOutcome.Written());
-        settles(() -> db().cas().put(KEY, 0, VALUE), swapped);
-        settles(
+        assertResolves(() -> db().raw().put(KEY, VALUE), new WriteOutcome.Written());
+        assertResolves(() -> db().raw().batchPut(Map.of(OTHER, VALUE)), new WriteOutcome.Written());
+        assertResolves(() -> db().cas().put(KEY, 0, VALUE), swapped);
+        assertResolves(
                 () -> db().cas().batch(List.of(CasOperation.swap(OTHER, 0, VALUE))),
                 new WriteOutcome.Batch(batch));
         assertThat(db().raw().batchGet(List.of(KEY, OTHER))).hasSize(2);
         assertThat(db().cas().get(KEY)).contains(new VersionedValue(1, VALUE));
         var conflict = new WriteOutcome.Swap(new CasResult.Conflict(1, Optional.empty()));
-        settles(() -> db().cas().put(KEY, 0, VALUE), conflict);
-        settles(() -> db().raw().delete(KEY), new WriteOutcome.Written());
-        settles(() -> db().cas().delete(KEY, 1), new WriteOutcome.Swap(new CasResult.Swapped(0)));
+        assertResolves(() -> db().cas().put(KEY, 0, VALUE), conflict);
+        assertResolves(() -> db().raw().delete(KEY), new WriteOutcome.Written());
+        assertResolves(
+                () -> db().cas().delete(KEY, 1), new WriteOutcome.Swap(new CasResult.Swapped(0)));
         assertThat(db().raw().get(KEY)).isEmpty();
         assertThat(db().cas().get(KEY)).isEmpty();
     }
 
     @Test
     void resolvesInterruptedUnconditionalPutAndRangeDelete() {
-        settles(() -> db().cas().put(KEY, VALUE), new WriteOutcome.Swap(new CasResult.Swapped(1)));
+        assertResolves(
+                () -> db().cas().put(KEY, VALUE), new WriteOutcome.Swap(new CasResult.Swapped(1)));
         assertThat(db().cas().get(KEY)).contains(new VersionedValue(1, VALUE));
-        settles(() -> db().cas().deleteRange(KeyRange.ALL), new WriteOutcome.Written());
+        assertResolves(() -> db().cas().deleteRange(KeyRange.ALL), new WriteOutcome.Written());
         assertThat(db().cas().get(KEY)).isEmpty();
     }
 
-    /** An interrupted write may be done before anyone looks: then its method returns. */
-    private static void settles(Runnable write, WriteOutcome expected) {
+    /**
+     * Asserts the outcome of an interrupted write. If the write completes before the interrupt is
+     * noticed, its method returns normally.
+     */
+    private static void assertResolves(Runnable write, WriteOutcome expected) {
         Thread.currentThread().interrupt();
         Throwable thrown = catchThrowable(write::run);
         assertThat(Thread.interrupted()).isTrue();
@@ -183,24 +191,26 @@ abstract class LifecycleContract extends EdgeCaseContract {
         }
     }
 
-    /** No answer is told on the stack of whoever has asked, however soon it is there. */
+    /**
+     * A future never completes on the caller's stack, even if its result is available immediately.
+     */
     @Test
-    void answersMayLeadToQuestionsWithoutEnd() {
+    void longChainOfDependentCallsDoesNotOverflowStack() {
         assertThat(timestampAfter(10_000).join()).isNotZero();
     }
 
-    private CompletableFuture<Long> timestampAfter(int others) {
+    private CompletableFuture<Long> timestampAfter(int remaining) {
         return db().tso()
                 .async()
                 .next()
                 .thenCompose(next ->
-                        others == 0
+                        remaining == 0
                                 ? CompletableFuture.completedFuture(next)
-                                : timestampAfter(others - 1));
+                                : timestampAfter(remaining - 1));
     }
 
     @Test
-    void heedsNoInterruptWithoutBlocking() {
+    void asyncOperationsIgnoreInterrupt() {
         Thread.currentThread().interrupt();
         CompletableFuture<Void> put = db().raw().async().put(KEY, VALUE);
         CompletableFuture<Long> next = db().tso().async().next();
@@ -230,7 +240,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
     }
 
     @Test
-    void refusesEverythingOnceClosed() throws Exception {
+    void rejectsEveryOperationAfterClose() throws Exception {
         db().raw().put(KEY, VALUE);
         CountDownLatch closed = new CountDownLatch(1);
         CompletableFuture<VersionedValue> update =
@@ -249,7 +259,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
         Map<Bytes, Bytes> entries = new LinkedHashMap<>();
         IntStream.range(0, 1_001).forEach(i -> entries.put(Bytes.utf8("%04d".formatted(i)), VALUE));
         db().raw().batchPut(entries);
-        Iterator<KeyValue> begun = db().raw().scan(KeyRange.ALL).iterator();
+        Iterator<KeyValue> openIterator = db().raw().scan(KeyRange.ALL).iterator();
         db().close();
         closed.countDown();
 
@@ -260,9 +270,9 @@ abstract class LifecycleContract extends EdgeCaseContract {
         all.addAll(lazyScans(KeyRange.ALL));
         all.addAll(counts(KeyRange.ALL));
         all.addAll(rangeDeletes(KeyRange.ALL));
-        all.addAll(questions());
-        all.add(new Call("rest of an iteration", () -> begun.forEachRemaining(e -> {})));
-        fails(all, RequestRejectedException.class, "this client is closed");
+        all.addAll(metadataReads());
+        all.add(new Call("rest of an iteration", () -> openIterator.forEachRemaining(e -> {})));
+        assertFails(all, RequestRejectedException.class, "this client is closed");
         Awaitility.await().until(update::isDone);
         assertThat(failureOf(update)).isInstanceOf(UnavailableException.class);
     }

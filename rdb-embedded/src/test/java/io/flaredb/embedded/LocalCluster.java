@@ -23,7 +23,7 @@ final class LocalCluster implements AutoCloseable {
         this.store = startStore(ANY_PORT);
     }
 
-    /** On free ports, with the data folders of {@code flaredb dev}. */
+    /** Starts both servers on free ports, with the directory layout of {@code flaredb dev}. */
     static LocalCluster start(Path dataDir) {
         return start(dataDir, StoreOptions.defaults());
     }

@@ -7,7 +7,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The contract over gRPC. */
+/** Runs the API contract over gRPC. */
 class RemoteContractTest extends LifecycleContract {
     @TempDir Path dataDir;
     private LocalCluster cluster;
@@ -31,7 +31,7 @@ class RemoteContractTest extends LifecycleContract {
     }
 
     @Override
-    void restart(Consumer<Path> whileDown) { // the client stays
+    void restart(Consumer<Path> whileDown) { // keeps the same client
         cluster.restart(() -> whileDown.accept(dataDir.resolve("store")));
     }
 

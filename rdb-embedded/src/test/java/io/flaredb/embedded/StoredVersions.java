@@ -13,7 +13,10 @@ import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 
-/** Gives keys of a store that is closed versions that no test could count up to. */
+/**
+ * Writes versions directly into a closed store, for values that a test could not reach by
+ * incrementing.
+ */
 final class StoredVersions {
     private StoredVersions() {}
 

@@ -7,7 +7,7 @@ import io.flaredb.client.RegionInfo;
 import io.flaredb.client.StoreInfo;
 import java.util.List;
 
-/** Questions about the cluster, and changes of it, that wait. */
+/** Implements {@link Cluster} by waiting for the futures of {@link AsyncCluster}. Thread-safe. */
 public final class BlockingClusterClient implements Cluster {
     private final AsyncCluster direct;
     private final AsyncCluster async;

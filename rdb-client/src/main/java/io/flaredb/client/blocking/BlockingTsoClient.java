@@ -4,7 +4,7 @@ import io.flaredb.client.AsyncTso;
 import io.flaredb.client.TimestampRange;
 import io.flaredb.client.Tso;
 
-/** Requests for timestamps that wait. */
+/** Implements {@link Tso} by waiting for the futures of {@link AsyncTso}. Thread-safe. */
 public final class BlockingTsoClient implements Tso {
     private final AsyncTso direct;
     private final AsyncTso async;

@@ -15,71 +15,75 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.function.Function;
 
 /**
- * Lends the thread that waits for a future to the tasks that lead to it, so that the function of a
- * blocking update runs on its caller's thread: with the caller's thread locals and stack, and with
- * no pool that callers and functions could fill up between them.
+ * Runs tasks on the thread that waits for a blocking update. The update's function therefore sees
+ * the caller's thread locals and stack, and needs no thread pool that waiting callers could
+ * exhaust.
  */
 final class CallerRunsExecutor implements Executor {
     // Unbounded, but one update has at most one task at a time.
     private final BlockingQueue<Runnable> tasks = new LinkedBlockingQueue<>();
 
     @GuardedBy("this")
-    private boolean gone;
+    private boolean shutDown;
 
     /**
-     * @throws RejectedExecutionException if the thread waits no more
+     * Queues a task for the waiting thread.
+     *
+     * @throws RejectedExecutionException if the thread has stopped waiting
      */
     @Override
     public synchronized void execute(Runnable task) {
-        if (gone) {
+        if (shutDown) {
             throw new RejectedExecutionException("the caller was interrupted");
         }
         tasks.add(task);
     }
 
     /**
-     * Runs tasks until {@code future}, a write's, is done; called once.
+     * Runs tasks until the future of a write completes. May be called only once.
      *
-     * @param done what the answer means, for one who comes back after an interrupt
-     * @param handOver what such a one's {@link OutcomeUnknownException#resolveAsync} completes on
+     * @param toOutcome converts the result if the write is resolved after an interrupt
+     * @param resolveExecutor completes {@link OutcomeUnknownException#resolveAsync} after an
+     *     interrupt
      */
     <T> T runUntilDone(
             CompletableFuture<T> future,
-            Function<? super T, WriteOutcome> done,
-            Executor handOver) {
-        future.whenComplete((answer, error) -> tasks.add(() -> {}));
+            Function<? super T, WriteOutcome> toOutcome,
+            Executor resolveExecutor) {
+        future.whenComplete((result, error) -> tasks.add(() -> {}));
         try {
             while (!future.isDone()) {
                 tasks.take().run();
             }
             return future.get();
         } catch (InterruptedException e) {
-            Thread.currentThread().interrupt(); // a function that runs now is to notice
-            leave();
-            throw FutureWaiter.interruptedWrite(endedByUs(future), done, handOver);
+            Thread.currentThread().interrupt(); // so that a queued function sees the interrupt
+            shutDown();
+            throw FutureWaiter.interruptedWrite(
+                    mapFunctionFailure(future), toOutcome, resolveExecutor);
         } catch (ExecutionException e) {
-            throw FutureWaiter.here(e);
+            throw FutureWaiter.toCallerException(e);
         }
     }
 
     /**
-     * The function of an update runs between its swaps: if it throws, or nobody runs it any more,
-     * there was none whose fate is open.
+     * Reports a failed or rejected update function as having had no effect. The function runs
+     * between compare-and-swap attempts, so no write is in flight at that time.
      */
-    private static <T> CompletableFuture<T> endedByUs(CompletableFuture<T> update) {
+    private static <T> CompletableFuture<T> mapFunctionFailure(CompletableFuture<T> update) {
         return update.exceptionallyCompose(error -> {
             Throwable cause = Futures.unwrap(error);
             return CompletableFuture.failedFuture(
                     cause instanceof FlareDbException
                             ? cause
-                            : new UnavailableException("the update was given up", cause));
+                            : new UnavailableException("the update was abandoned", cause));
         });
     }
 
-    /** A task that nobody runs would leave its update without an end. */
-    private void leave() {
+    /** Rejects new tasks and runs the queued ones, so that the update always completes. */
+    private void shutDown() {
         synchronized (this) {
-            gone = true;
+            shutDown = true;
         }
         tasks.forEach(Runnable::run);
     }

@@ -12,34 +12,37 @@ import java.util.concurrent.Executor;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** Waits for futures on behalf of the blocking views. */
+/**
+ * Waits for futures in the blocking clients, and converts failures and interrupts into API
+ * exceptions.
+ */
 final class FutureWaiter {
     private FutureWaiter() {}
 
     /**
-     * Waits for the answer of something that changes nothing. An interrupt ends it even if there is
-     * nothing to wait for, as in an embedded store: else a thread that only reads would not notice.
+     * Waits for a read. An interrupt fails the read even if its result is already available.
+     * Otherwise a thread that only reads from an embedded store would never notice the interrupt.
      */
-    static <T extends @Nullable Object> T read(CompletableFuture<T> running) {
+    static <T extends @Nullable Object> T read(CompletableFuture<T> future) {
         try {
-            T answer = Futures.await(running);
+            T result = Futures.await(future);
             if (Thread.currentThread().isInterrupted()) {
                 throw interruptedRead();
             }
-            return answer;
+            return result;
         } catch (ExecutionException e) {
-            throw here(e);
+            throw toCallerException(e);
         } catch (InterruptedException e) {
             throw interruptedRead();
         }
     }
 
-    /** Waits for the end of a change that is not a write of keys. */
-    static <T extends @Nullable Object> T change(CompletableFuture<T> running) {
+    /** Waits for an administrative change, whose outcome cannot be resolved. */
+    static <T extends @Nullable Object> T change(CompletableFuture<T> future) {
         try {
-            return Futures.await(running);
+            return Futures.await(future);
         } catch (ExecutionException e) {
-            throw here(e);
+            throw toCallerException(e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new OutcomeUnknownException(
@@ -49,21 +52,22 @@ final class FutureWaiter {
     }
 
     /**
-     * Waits for the answer of a write.
+     * Waits for a write.
      *
-     * @param done what the answer means, for one who comes back after an interrupt
-     * @param handOver what such a one's {@link OutcomeUnknownException#resolveAsync} completes on
+     * @param toOutcome converts the result if the write is resolved after an interrupt
+     * @param resolveExecutor completes {@link OutcomeUnknownException#resolveAsync} after an
+     *     interrupt
      */
     static <T extends @Nullable Object> T write(
-            CompletableFuture<T> running,
-            Function<? super T, WriteOutcome> done,
-            Executor handOver) {
+            CompletableFuture<T> future,
+            Function<? super T, WriteOutcome> toOutcome,
+            Executor resolveExecutor) {
         try {
-            return Futures.await(running);
+            return Futures.await(future);
         } catch (ExecutionException e) {
-            throw here(e);
+            throw toCallerException(e);
         } catch (InterruptedException e) {
-            throw interruptedWrite(running, done, handOver);
+            throw interruptedWrite(future, toOutcome, resolveExecutor);
         }
     }
 
@@ -73,20 +77,20 @@ final class FutureWaiter {
     }
 
     static <T extends @Nullable Object> OutcomeUnknownException interruptedWrite(
-            CompletableFuture<T> running,
-            Function<? super T, WriteOutcome> done,
-            Executor handOver) {
+            CompletableFuture<T> future,
+            Function<? super T, WriteOutcome> toOutcome,
+            Executor resolveExecutor) {
         Thread.currentThread().interrupt();
         return new OutcomeUnknownException(
                         "interrupted while waiting for the response: the write may have happened, or"
                                 + " may still happen",
                         null,
-                        () -> WriteOutcomes.of(running, done))
-                .withExecutor(handOver);
+                        () -> WriteOutcomes.of(future, toOutcome))
+                .withExecutor(resolveExecutor);
     }
 
-    /** What a blocking method throws for a future that has failed. */
-    static RuntimeException here(ExecutionException e) {
+    /** Returns the exception that a blocking method throws for a failed future. */
+    static RuntimeException toCallerException(ExecutionException e) {
         Throwable cause = e.getCause();
         if (cause instanceof FlareDbException failure) {
             return failure.withCallerStack();

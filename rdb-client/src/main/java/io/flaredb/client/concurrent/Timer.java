@@ -9,73 +9,72 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
- * Runs actions later, on one daemon thread. Thread-safe.
+ * Runs delayed actions on one daemon thread. Thread-safe.
  *
- * <p>An action must not block. Each runs exactly once, unless it is forgotten: closing runs those
- * still waiting at once, on the closing thread, so that no operation is left without an end.
+ * <p>Actions must not block. Each action runs exactly once unless it is cancelled. Closing the
+ * timer runs all pending actions on the closing thread, so that every operation completes.
  */
 public final class Timer implements AutoCloseable {
-    private final ScheduledThreadPoolExecutor thread;
-    private final Set<Once> waiting = ConcurrentHashMap.newKeySet();
+    private final ScheduledThreadPoolExecutor executor;
+    private final Set<OneShotTask> pending = ConcurrentHashMap.newKeySet();
 
-    /**
-     * @param name of the thread
-     */
+    /** Starts the timer thread with the given name. */
     public Timer(String name) {
-        this.thread =
+        this.executor =
                 new ScheduledThreadPoolExecutor(
                         1,
                         task -> {
-                            Thread created = new Thread(task, name);
-                            created.setDaemon(true);
-                            return created;
+                            Thread thread = new Thread(task, name);
+                            thread.setDaemon(true);
+                            return thread;
                         });
-        thread.setRemoveOnCancelPolicy(true);
-        thread.prestartCoreThread(); // later there may be none to be had
+        executor.setRemoveOnCancelPolicy(true);
+        executor.prestartCoreThread(); // thread creation could fail later
     }
 
     /**
-     * Runs {@code action} after a pause; at once, on this thread, if the timer is closed.
+     * Schedules an action. If the timer is closed, runs the action immediately on the calling
+     * thread.
      *
-     * @return forgets the action, and what it holds, unless it has begun
+     * @return a handle that cancels and releases the action unless it has started
      */
     public Runnable after(long nanos, Runnable action) {
-        Once once = new Once(action);
-        waiting.add(once);
+        OneShotTask oneShot = new OneShotTask(action);
+        pending.add(oneShot);
         try {
-            Future<?> planned = thread.schedule(once, nanos, TimeUnit.NANOSECONDS);
+            Future<?> scheduled = executor.schedule(oneShot, nanos, TimeUnit.NANOSECONDS);
             return () -> {
-                if (once.begins()) {
-                    planned.cancel(false);
+                if (oneShot.claim()) {
+                    scheduled.cancel(false);
                 }
             };
         } catch (RejectedExecutionException closed) {
-            once.run();
+            oneShot.run();
             return () -> {};
         }
     }
 
     @Override
     public void close() {
-        thread.shutdownNow();
-        waiting.forEach(Once::run);
+        executor.shutdownNow();
+        pending.forEach(OneShotTask::run);
     }
 
-    private final class Once implements Runnable {
+    private final class OneShotTask implements Runnable {
         private final Runnable action;
         private final AtomicBoolean started = new AtomicBoolean();
 
-        Once(Runnable action) {
+        OneShotTask(Runnable action) {
             this.action = action;
         }
 
-        boolean begins() {
-            return started.compareAndSet(false, true) && waiting.remove(this);
+        boolean claim() {
+            return started.compareAndSet(false, true) && pending.remove(this);
         }
 
         @Override
         public void run() {
-            if (begins()) {
+            if (claim()) {
                 action.run();
             }
         }

@@ -8,9 +8,12 @@ import java.nio.file.Path;
 import java.util.Optional;
 import java.util.ServiceLoader;
 
-/** Finds the module that can run a store in this process, which needs a newer Java than this. */
+/**
+ * Loads the optional {@code rdb-embedded} module, which requires a newer Java version than the
+ * client.
+ */
 public final class EmbeddedLoader {
-    static final int JAVA_NEEDED = 25;
+    static final int MIN_JAVA_VERSION = 25;
 
     private EmbeddedLoader() {}
 
@@ -19,20 +22,19 @@ public final class EmbeddedLoader {
     }
 
     static FlareDb open(
-            Path dataDir, FlareDbOptions options, int javaVersion, ClassLoader classes) {
-        if (javaVersion < JAVA_NEEDED) { // before its classes are touched: they would not load
+            Path dataDir, FlareDbOptions options, int javaVersion, ClassLoader classLoader) {
+        if (javaVersion < MIN_JAVA_VERSION) { // check first, because its classes would fail to load
             throw new RequestRejectedException(
-                    "an embedded FlareDB needs Java "
-                            + JAVA_NEEDED
-                            + " or newer: this is Java "
+                    "an embedded FlareDB requires Java "
+                            + MIN_JAVA_VERSION
+                            + " or newer; this is Java "
                             + javaVersion);
         }
         Optional<EmbeddedProvider> provider =
-                ServiceLoader.load(EmbeddedProvider.class, classes).findFirst();
+                ServiceLoader.load(EmbeddedProvider.class, classLoader).findFirst();
         if (provider.isEmpty()) {
             throw new RequestRejectedException(
-                    "an embedded FlareDB needs the module io.flaredb:rdb-embedded on the class"
-                            + " path: it is not there");
+                    "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path");
         }
         return DefaultFlareDb.open(
                 "flaredb-embedded-timer", timer -> provider.get().open(dataDir, timer), options);

@@ -11,20 +11,20 @@ import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** Checks what comes in before anything is sent, in the words that the store would use. */
+/** Validates arguments before a request is sent, with the same error messages as the store. */
 final class ArgumentValidator {
     private ArgumentValidator() {}
 
     static void checkKey(Bytes key) {
-        refuseIf(SizeLimits.keyProblem(key.size()));
+        rejectIfInvalid(SizeLimits.keyProblem(key.size()));
     }
 
     static void checkValue(Bytes value) {
-        refuseIf(SizeLimits.valueProblem(value.size()));
+        rejectIfInvalid(SizeLimits.valueProblem(value.size()));
     }
 
     static void checkBatch(int entries, long sizeBytes) {
-        refuseIf(SizeLimits.batchProblem(entries, sizeBytes));
+        rejectIfInvalid(SizeLimits.batchProblem(entries, sizeBytes));
     }
 
     static void checkCasBatch(List<CasOperation> operations) {
@@ -40,10 +40,10 @@ final class ArgumentValidator {
             }
             if (!keys.add(key)) {
                 throw new InvalidRequestException(
-                        "batch has key " + key + " twice: allowed is one operation for each key");
+                        "batch contains key " + key + " twice; use one operation per key");
             }
         }
-        refuseIf(SizeLimits.casBatchProblem(operations.size(), sizeBytes));
+        rejectIfInvalid(SizeLimits.casBatchProblem(operations.size(), sizeBytes));
     }
 
     static void checkRange(KeyRange range) {
@@ -51,13 +51,13 @@ final class ArgumentValidator {
         checkBound("end", range.endExclusive());
     }
 
-    private static void checkBound(String which, Bytes bound) {
+    private static void checkBound(String boundName, Bytes bound) {
         if (bound.size() > SizeLimits.MAX_BOUND_BYTES) {
             throw new InvalidRequestException(
-                    which
+                    boundName
                             + " key is "
                             + bound.size()
-                            + " bytes: allowed are at most "
+                            + " bytes; the maximum is "
                             + SizeLimits.MAX_BOUND_BYTES);
         }
     }
@@ -65,11 +65,11 @@ final class ArgumentValidator {
     static void checkTimestampCount(int count) {
         if (count < 1 || count > Tso.MAX_COUNT) {
             throw new InvalidRequestException(
-                    "count is " + count + ": allowed are 1 to " + Tso.MAX_COUNT);
+                    "count is " + count + "; it must be between 1 and " + Tso.MAX_COUNT);
         }
     }
 
-    private static void refuseIf(@Nullable String problem) {
+    private static void rejectIfInvalid(@Nullable String problem) {
         if (problem != null) {
             throw new InvalidRequestException(problem);
         }

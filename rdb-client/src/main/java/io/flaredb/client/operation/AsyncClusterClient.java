@@ -8,53 +8,56 @@ import io.flaredb.client.spi.Backend;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
-/** Passes questions about the cluster, and changes of it, on. */
+/**
+ * Implements the cluster metadata and administration operations by delegating to the backend.
+ * Thread-safe.
+ */
 public final class AsyncClusterClient implements AsyncCluster {
     private final Backend backend;
-    private final OperationRunner calls;
+    private final OperationRunner runner;
 
-    public AsyncClusterClient(Backend backend, OperationRunner calls) {
+    public AsyncClusterClient(Backend backend, OperationRunner runner) {
         this.backend = backend;
-        this.calls = calls;
+        this.runner = runner;
     }
 
     @Override
     public CompletableFuture<Long> clusterId() {
-        return calls.start(backend::clusterId);
+        return runner.start(backend::clusterId);
     }
 
     @Override
     public CompletableFuture<List<StoreInfo>> stores() {
-        return calls.start(backend::stores);
+        return runner.start(backend::stores);
     }
 
     @Override
     public CompletableFuture<Void> removeStore(long storeId) {
-        return calls.start(deadline -> backend.removeStore(storeId, deadline));
+        return runner.start(deadline -> backend.removeStore(storeId, deadline));
     }
 
     @Override
     public CompletableFuture<List<RegionInfo>> regions() {
-        return calls.start(backend::regions);
+        return runner.start(backend::regions);
     }
 
     @Override
     public CompletableFuture<Void> transferLeader(long regionId, long storeId) {
-        return calls.start(deadline -> backend.transferLeader(regionId, storeId, deadline));
+        return runner.start(deadline -> backend.transferLeader(regionId, storeId, deadline));
     }
 
     @Override
     public CompletableFuture<Void> addPeer(long regionId, long storeId) {
-        return calls.start(deadline -> backend.addPeer(regionId, storeId, deadline));
+        return runner.start(deadline -> backend.addPeer(regionId, storeId, deadline));
     }
 
     @Override
     public CompletableFuture<Void> removePeer(long regionId, long storeId) {
-        return calls.start(deadline -> backend.removePeer(regionId, storeId, deadline));
+        return runner.start(deadline -> backend.removePeer(regionId, storeId, deadline));
     }
 
     @Override
     public CompletableFuture<ConsistencyReport> checkRegion(long regionId) {
-        return calls.start(deadline -> backend.checkRegion(regionId, deadline));
+        return runner.start(deadline -> backend.checkRegion(regionId, deadline));
     }
 }

@@ -5,24 +5,24 @@ import io.flaredb.client.TimestampRange;
 import io.flaredb.client.spi.Backend;
 import java.util.concurrent.CompletableFuture;
 
-/** Checks requests for timestamps and passes them on. */
+/** Validates timestamp requests and delegates them to the backend. Thread-safe. */
 public final class AsyncTsoClient implements AsyncTso {
     private final Backend backend;
-    private final OperationRunner calls;
+    private final OperationRunner runner;
 
-    public AsyncTsoClient(Backend backend, OperationRunner calls) {
+    public AsyncTsoClient(Backend backend, OperationRunner runner) {
         this.backend = backend;
-        this.calls = calls;
+        this.runner = runner;
     }
 
     @Override
     public CompletableFuture<Long> next() {
-        return calls.start(deadline -> backend.timestamps(1, deadline), TimestampRange::first);
+        return runner.start(deadline -> backend.timestamps(1, deadline), TimestampRange::first);
     }
 
     @Override
     public CompletableFuture<TimestampRange> next(int count) {
-        return calls.start(deadline -> {
+        return runner.start(deadline -> {
             ArgumentValidator.checkTimestampCount(count);
             return backend.timestamps(count, deadline);
         });

@@ -19,15 +19,16 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One {@link CasKv#update}: read, then swap; after a conflict pause and do both again. A conflict
- * brings the current value along, but what was current before a pause is not so after it: where
- * others write all the time, whoever swapped on that would lose for ever.
+ * Executes one {@link CasKv#update}: reads the key, applies the function and writes with
+ * compare-and-swap. After a conflict it backs off and reads again. The value returned with the
+ * conflict is not reused: under contention it is outdated after the backoff, so the update would
+ * starve.
  *
- * <p>Steps follow each other, so fields need no lock.
+ * <p>The steps run sequentially, so the fields need no lock.
  */
 final class CasRetryLoop {
-    private static final long FIRST_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
-    private static final long MAX_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+    private static final long INITIAL_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final long MAX_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
     /** The read and the conditional write that an update is made of. */
     interface KeyAccess {
@@ -39,45 +40,50 @@ final class CasRetryLoop {
 
     private final KeyAccess keyAccess;
     private final Timer timer;
-    private final Executor functionThread;
+    private final Executor functionExecutor;
     private final Bytes key;
     private final Function<Optional<Bytes>, Bytes> change;
     private final Deadline deadline;
-    private final Backoff backoff = new Backoff(FIRST_PAUSE_NANOS, MAX_PAUSE_NANOS);
+    private final Backoff backoff = new Backoff(INITIAL_BACKOFF_NANOS, MAX_BACKOFF_NANOS);
     private int attempts;
 
     /**
-     * @param functionThread where {@code change} runs, and what is read again is asked for
+     * Creates the loop.
+     *
+     * @param functionExecutor runs {@code change} and starts the read after each conflict
      */
     CasRetryLoop(
             KeyAccess keyAccess,
             Timer timer,
-            Executor functionThread,
+            Executor functionExecutor,
             Bytes key,
             Function<Optional<Bytes>, Bytes> change,
             Deadline deadline) {
         this.keyAccess = keyAccess;
         this.timer = timer;
-        this.functionThread = functionThread;
+        this.functionExecutor = functionExecutor;
         this.key = key;
         this.change = change;
         this.deadline = deadline;
     }
 
     /**
-     * @param known what the key most likely is; null: to be read
+     * Starts the update.
+     *
+     * @param expected the key's likely version and value, or null to read the key first
      */
-    CompletableFuture<VersionedValue> run(@Nullable VersionedValue known) {
-        if (known == null) {
+    CompletableFuture<VersionedValue> run(@Nullable VersionedValue expected) {
+        if (expected == null) {
             return run();
         }
-        return next(Optional.of(known.value()))
+        return computeValue(Optional.of(expected.value()))
                 .handle((next, failure) -> {
                     if (failure == null) {
-                        return swap(known.version(), next);
+                        return swap(expected.version(), next);
                     }
-                    // It may have changed: that the function fails counts only for what was read.
-                    // Unless that has written something, which must not be done again.
+                    // The expected value may be outdated, so run the function again on a fresh
+                    // read. The exception is a function that may have written something itself,
+                    // which must not be repeated.
                     Throwable cause = Futures.unwrap(failure);
                     return cause.getCause() instanceof OutcomeUnknownException
                             ? CompletableFuture.<VersionedValue>failedFuture(cause)
@@ -90,33 +96,33 @@ final class CasRetryLoop {
         return keyAccess
                 .get(key, deadline)
                 .thenCompose(current ->
-                        next(current.map(VersionedValue::value))
+                        computeValue(current.map(VersionedValue::value))
                                 .thenCompose(next ->
                                         swap(
                                                 current.map(VersionedValue::version).orElse(0L),
                                                 next)));
     }
 
-    private CompletableFuture<Bytes> next(Optional<Bytes> value) {
+    private CompletableFuture<Bytes> computeValue(Optional<Bytes> value) {
         return CompletableFuture.supplyAsync(
                 () -> {
-                    Bytes next = changed(value);
+                    Bytes next = applyFunction(value);
                     Objects.requireNonNull(next, "the function of an update returned null");
                     ArgumentValidator.checkValue(next);
                     return next;
                 },
-                functionThread);
+                functionExecutor);
     }
 
     private CompletableFuture<VersionedValue> swap(long version, Bytes next) {
         attempts++;
         return keyAccess
                 .compareAndSwap(key, version, next, deadline)
-                .thenCompose(result -> ended(result, next));
+                .thenCompose(result -> onResult(result, next));
     }
 
-    /** What has become of a write of the function's own says nothing of the update. */
-    private Bytes changed(Optional<Bytes> value) {
+    /** Calls the function. An unknown outcome of its own write is not the outcome of the update. */
+    private Bytes applyFunction(Optional<Bytes> value) {
         try {
             return change.apply(value);
         } catch (RuntimeException e) {
@@ -124,7 +130,7 @@ final class CasRetryLoop {
                 throw new UnavailableException(
                         "key "
                                 + key
-                                + " is as it was, since the function failed: "
+                                + " is unchanged because the update function failed: "
                                 + unknown.getMessage(),
                         unknown);
             }
@@ -132,29 +138,29 @@ final class CasRetryLoop {
         }
     }
 
-    private CompletableFuture<VersionedValue> ended(CasResult result, Bytes written) {
+    private CompletableFuture<VersionedValue> onResult(CasResult result, Bytes written) {
         if (result instanceof CasResult.Conflict) {
-            // Not on the timer's thread: an embedded store reads on the one that asks.
-            return pause().thenComposeAsync(unused -> run(), functionThread);
+            // Not on the timer thread, because an embedded store reads on the calling thread.
+            return backOff().thenComposeAsync(unused -> run(), functionExecutor);
         }
         CasResult.Swapped swapped = (CasResult.Swapped) result;
         return CompletableFuture.completedFuture(new VersionedValue(swapped.version(), written));
     }
 
-    private CompletableFuture<Void> pause() {
-        long pauseNanos = backoff.nextPauseNanos();
-        if (pauseNanos >= deadline.remainingNanos()) {
+    private CompletableFuture<Void> backOff() {
+        long delayNanos = backoff.nextDelayNanos();
+        if (delayNanos >= deadline.remainingNanos()) {
             return CompletableFuture.failedFuture(
                     new UnavailableException(
                             "key "
                                     + key
-                                    + " was changed by others before each of "
+                                    + " was modified concurrently during all "
                                     + attempts
-                                    + " attempts to update it"
-                                    + deadline.gaveUp()));
+                                    + " update attempts"
+                                    + deadline.timeoutSuffix()));
         }
-        CompletableFuture<Void> over = new CompletableFuture<>();
-        timer.after(pauseNanos, () -> over.complete(null));
-        return over;
+        CompletableFuture<Void> elapsed = new CompletableFuture<>();
+        timer.after(delayNanos, () -> elapsed.complete(null));
+        return elapsed;
     }
 }

@@ -13,38 +13,43 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Starts operations: gives each its deadline, bounds how many are under way, and hands results over
- * on the thread they are meant for.
+ * Starts operations. Assigns their deadlines, enforces the in-flight limit and completes their
+ * futures on the appropriate thread. Thread-safe.
  */
 public final class OperationRunner {
     private final FlareDbOptions options;
     private final Lifecycle lifecycle;
-    private final @Nullable Executor handOver; // null: on whichever thread has the result
+    private final @Nullable Executor
+            completionExecutor; // null: complete on the thread that has the result
 
     private OperationRunner(
-            FlareDbOptions options, Lifecycle lifecycle, @Nullable Executor handOver) {
+            FlareDbOptions options, Lifecycle lifecycle, @Nullable Executor completionExecutor) {
         this.options = options;
         this.lifecycle = lifecycle;
-        this.handOver = handOver;
+        this.completionExecutor = completionExecutor;
     }
 
-    /** For the blocking views: the waiting thread is woken straight from the network thread. */
+    /**
+     * Returns a runner for the blocking API. The network thread wakes the waiting thread directly.
+     */
     public static OperationRunner direct(FlareDbOptions options, Lifecycle lifecycle) {
         return new OperationRunner(options, lifecycle, null);
     }
 
-    /** For the asynchronous views: whatever the caller hangs on a future may block. */
+    /** Returns a runner for the asynchronous API, whose dependent stages may block. */
     public static OperationRunner dispatching(FlareDbOptions options, Lifecycle lifecycle) {
         return new OperationRunner(options, lifecycle, options.executor());
     }
 
-    /** What operations of all views share: whether the client is open, and the bound. */
+    /**
+     * The state that all runners of one client share: the closed flag and the in-flight permits.
+     */
     public static final class Lifecycle {
-        private final Semaphore free;
+        private final Semaphore permits;
         private volatile boolean closed;
 
         public Lifecycle(FlareDbOptions options) {
-            this.free = new Semaphore(options.maxInFlight());
+            this.permits = new Semaphore(options.maxInFlight());
         }
 
         public void close() {
@@ -53,66 +58,67 @@ public final class OperationRunner {
     }
 
     /**
-     * Starts one operation. Throws nothing but errors; the future never fails with a
-     * CompletionException.
+     * Starts an operation. Throws only {@link Error}s; the future never fails with a {@code
+     * CompletionException}.
      */
     <T extends @Nullable Object> CompletableFuture<T> start(
             Function<Deadline, CompletableFuture<T>> operation) {
-        return start(operation, whole -> whole);
+        return start(operation, value -> value);
     }
 
     /**
-     * As {@link #start(Function)}, for who wants only a part of the answer: a future less than with
-     * {@code thenApply}.
+     * Like {@link #start(Function)}, but maps the result without the extra future that {@code
+     * thenApply} would allocate.
      *
-     * @param part throws nothing
+     * @param mapper must not throw
      */
     <A extends @Nullable Object, T extends @Nullable Object> CompletableFuture<T> start(
-            Function<Deadline, CompletableFuture<A>> operation, Function<A, T> part) {
+            Function<Deadline, CompletableFuture<A>> operation, Function<A, T> mapper) {
         if (lifecycle.closed) {
             return CompletableFuture.failedFuture(
                     new RequestRejectedException("this client is closed"));
         }
-        if (!lifecycle.free.tryAcquire()) {
+        if (!lifecycle.permits.tryAcquire()) {
             return CompletableFuture.failedFuture(
                     new UnavailableException(
                             options.maxInFlight()
-                                    + " operations are in flight, as many as max-in-flight"
-                                    + " allows: wait for some of them to end"));
+                                    + " operations are in flight, which is the"
+                                    + " max-in-flight limit; retry after some have"
+                                    + " completed"));
         }
         CompletableFuture<A> running;
         try {
             running = operation.apply(Deadline.after(options.timeout()));
-        } catch (RuntimeException e) { // an invalid request, say
+        } catch (RuntimeException e) { // for example, an invalid request
             running = CompletableFuture.failedFuture(e);
         } catch (Error e) {
-            lifecycle.free.release();
+            lifecycle.permits.release();
             throw e;
         }
         CompletableFuture<T> result = new CompletableFuture<>();
-        // What is refused at once needs no thread; an answer, even that of an embedded store, does:
-        // what hangs on it may block, or ask on and on.
-        boolean sameThread = handOver == null || running.isCompletedExceptionally();
-        running.whenComplete((answer, error) -> {
-            lifecycle.free.release();
-            Runnable ending = () -> end(result, answer, part, error, options.executor());
+        // An immediate rejection needs no dispatch. A result does, even from an embedded store,
+        // because a dependent stage may block or recursively start further operations.
+        boolean sameThread = completionExecutor == null || running.isCompletedExceptionally();
+        running.whenComplete((value, error) -> {
+            lifecycle.permits.release();
+            Runnable completion = () -> complete(result, value, mapper, error, options.executor());
             if (sameThread) {
-                ending.run();
+                completion.run();
             } else {
-                Futures.dispatch(options.executor(), ending);
+                Futures.dispatch(options.executor(), completion);
             }
         });
         return result;
     }
 
-    private static <A extends @Nullable Object, T extends @Nullable Object> void end(
+    private static <A extends @Nullable Object, T extends @Nullable Object> void complete(
             CompletableFuture<T> result,
-            A answer,
-            Function<A, T> part,
+            A value,
+            Function<A, T> mapper,
             @Nullable Throwable error,
             Executor executor) {
         if (error == null) {
-            result.complete(part.apply(answer));
+            result.complete(mapper.apply(value));
             return;
         }
         Throwable cause = Futures.unwrap(error);

@@ -16,75 +16,84 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs a client's updates. Those of one key follow each other: at the same time each would make all
- * others lose that have read before it. The next one begins with what the one before has written.
- *
- * <p>Thread-safe.
+ * Serializes a client's updates of the same key, which would otherwise conflict with each other.
+ * Each update starts from the value that its predecessor wrote. Thread-safe.
  */
 public final class PerKeyUpdateQueue {
-    /** An update may be made by the function of another one of the same key, which waits for it. */
-    private static final Duration PATIENCE = Duration.ofMillis(100);
+    /**
+     * Limits the wait for a running predecessor. Its function may have started the waiting update,
+     * which would otherwise deadlock.
+     */
+    private static final Duration PREDECESSOR_TIMEOUT = Duration.ofMillis(100);
 
-    /** Which part of its time an update waits for its turn; then it takes its chance. */
-    private static final int WAITING_PART = 2;
+    /**
+     * An update waits in the queue for at most half of its remaining time, then runs concurrently.
+     */
+    private static final int QUEUE_TIME_DIVISOR = 2;
 
     private final Timer timer;
-    private final long patienceNanos;
+    private final long predecessorTimeoutNanos;
 
-    /** What the last one in the row of a key has written; null: nothing, or it takes long. */
-    private final ConcurrentMap<Bytes, CompletableFuture<@Nullable VersionedValue>> last =
-            new ConcurrentHashMap<>();
+    /**
+     * The result of the last queued update of each key; completes with null if that update fails or
+     * is slow.
+     */
+    private final ConcurrentMap<Bytes, CompletableFuture<@Nullable VersionedValue>>
+            lastUpdateByKey = new ConcurrentHashMap<>();
 
     public PerKeyUpdateQueue(Timer timer) {
-        this(timer, PATIENCE);
+        this(timer, PREDECESSOR_TIMEOUT);
     }
 
     /**
-     * @param patience how long the next one waits for one that has begun
+     * Creates the queue.
+     *
+     * @param predecessorTimeout how long an update waits for a predecessor that has started
      */
-    PerKeyUpdateQueue(Timer timer, Duration patience) {
+    PerKeyUpdateQueue(Timer timer, Duration predecessorTimeout) {
         this.timer = timer;
-        this.patienceNanos = patience.toNanos();
+        this.predecessorTimeoutNanos = predecessorTimeout.toNanos();
     }
 
-    /**
-     * @param functionThread see {@link CasRetryLoop}
-     */
+    /** Queues an update. See {@link CasRetryLoop} for the parameters. */
     CompletableFuture<VersionedValue> run(
             CasRetryLoop.KeyAccess keyAccess,
-            Executor functionThread,
+            Executor functionExecutor,
             Bytes key,
             Function<Optional<Bytes>, Bytes> change,
             Deadline deadline) {
         CasRetryLoop update =
-                new CasRetryLoop(keyAccess, timer, functionThread, key, change, deadline);
+                new CasRetryLoop(keyAccess, timer, functionExecutor, key, change, deadline);
         CompletableFuture<@Nullable VersionedValue> written = new CompletableFuture<>();
-        CompletableFuture<@Nullable VersionedValue> before = last.put(key, written);
+        CompletableFuture<@Nullable VersionedValue> predecessor = lastUpdateByKey.put(key, written);
         CompletableFuture<VersionedValue> running =
-                before == null
-                        ? begin(update, null, written)
-                        : before.copy()
+                predecessor == null
+                        ? start(update, null, written)
+                        : predecessor
+                                .copy()
                                 .completeOnTimeout(
                                         null,
-                                        deadline.remainingNanos() / WAITING_PART,
+                                        deadline.remainingNanos() / QUEUE_TIME_DIVISOR,
                                         TimeUnit.NANOSECONDS)
                                 .thenComposeAsync(
-                                        known -> begin(update, known, written), functionThread);
+                                        expected -> start(update, expected, written),
+                                        functionExecutor);
         return running.whenComplete((value, failure) -> {
-            last.remove(key, written);
+            lastUpdateByKey.remove(key, written);
             if (failure == null) {
                 written.complete(value);
-            } else { // not here: all that follow may fail at once, each within the one before
+            } else {
+                // asynchronously, because a chain of immediate failures would overflow the stack
                 written.completeAsync(() -> null);
             }
         });
     }
 
-    private CompletableFuture<VersionedValue> begin(
+    private CompletableFuture<VersionedValue> start(
             CasRetryLoop update,
-            @Nullable VersionedValue known,
+            @Nullable VersionedValue expected,
             CompletableFuture<@Nullable VersionedValue> written) {
-        written.completeOnTimeout(null, patienceNanos, TimeUnit.NANOSECONDS);
-        return Futures.started(() -> update.run(known));
+        written.completeOnTimeout(null, predecessorTimeoutNanos, TimeUnit.NANOSECONDS);
+        return Futures.started(() -> update.run(expected));
     }
 }

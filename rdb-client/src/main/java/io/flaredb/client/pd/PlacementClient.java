@@ -41,25 +41,25 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 
-/** Asks the placement driver about cluster, stores and regions. Thread-safe. */
+/** Queries the placement driver for cluster, store and region metadata. Thread-safe. */
 public final class PlacementClient {
     private static final int REGIONS_PER_CALL = 1_000;
 
-    /** A call that took as long and failed did so for want of an answer. */
-    private static final long HANGING_NANOS = AttemptTimeouts.MIN_NANOS;
+    /** A call that fails after this long is treated as timed out. */
+    private static final long UNRESPONSIVE_NANOS = AttemptTimeouts.MIN_NANOS;
 
     private final HostAndPort address;
     private final ChannelPool channels;
     private final RetryLoop retry;
-    private final SingleFlight<Long> learning = new SingleFlight<>();
-    private volatile long clusterId; // 0: not learnt yet; may change until it has served
+    private final SingleFlight<Long> clusterIdLookup = new SingleFlight<>();
+    private volatile long clusterId; // 0 until known; may change until it is pinned
 
     /**
-     * Whether anything has come from the cluster that must not be mixed up with another's. Until
-     * then the placement driver may have been started before its disk was there, and have begun a
-     * new cluster, which nobody will see again.
+     * Whether the client has received a route or timestamp, which binds it to one cluster. Until
+     * then the ID may change: a placement driver that starts before its disk is mounted creates a
+     * new, temporary cluster.
      */
-    private volatile boolean hasServed;
+    private volatile boolean clusterIdPinned;
 
     public PlacementClient(HostAndPort address, ChannelPool channels, RetryLoop retry) {
         this.address = address;
@@ -67,7 +67,7 @@ public final class PlacementClient {
         this.retry = retry;
     }
 
-    /** Whom the calls go to, for a message. */
+    /** Returns a description of the placement driver for error messages. */
     public String name() {
         return "placement driver at " + address;
     }
@@ -76,23 +76,23 @@ public final class PlacementClient {
         return address;
     }
 
-    /** The cluster's id; 0 before the first answer. */
-    public long learntClusterId() {
+    /** Returns the cluster ID, or 0 before the first response. */
+    public long cachedClusterId() {
         return clusterId;
     }
 
     public CompletableFuture<Long> clusterId(Deadline deadline) {
-        return ask(deadline, this::learnClusterId);
+        return callWithRetry(deadline, this::fetchClusterId);
     }
 
     /**
-     * Asks until there is an answer. An attempt waits for part of the time only: its connection may
-     * be dead without knowing, and the next one goes over another.
+     * Retries until a response arrives. Each attempt gets only part of the timeout, because its
+     * connection may be half-open; the next attempt uses a new connection.
      *
-     * @param attempt given the deadline of one attempt
+     * @param attempt receives the deadline of one attempt
      */
-    private <A> CompletableFuture<A> ask(
-            Deadline deadline, Function<Deadline, CompletableFuture<A>> attempt) {
+    private <R> CompletableFuture<R> callWithRetry(
+            Deadline deadline, Function<Deadline, CompletableFuture<R>> attempt) {
         AtomicInteger timedOutAttempts = new AtomicInteger();
         return retry.run(
                 deadline,
@@ -101,101 +101,106 @@ public final class PlacementClient {
                             Math.min(
                                     deadline.remainingNanos(),
                                     AttemptTimeouts.nanos(deadline, timedOutAttempts.get()));
-                    Deadline part = Deadline.after(Duration.ofNanos(nanos));
-                    return attempt.apply(part)
-                            .whenComplete((answer, error) -> {
-                                if (error != null && part.isExpired()) {
+                    Deadline attemptDeadline = Deadline.after(Duration.ofNanos(nanos));
+                    return attempt.apply(attemptDeadline)
+                            .whenComplete((response, error) -> {
+                                if (error != null && attemptDeadline.isExpired()) {
                                     timedOutAttempts.incrementAndGet();
                                 }
                             });
                 });
     }
 
-    /** One attempt. */
-    private CompletableFuture<Long> learnClusterId(Deadline deadline) {
-        if (hasServed) {
+    /** Makes one attempt to fetch the cluster ID, unless it is pinned. */
+    private CompletableFuture<Long> fetchClusterId(Deadline deadline) {
+        if (clusterIdPinned) {
             return CompletableFuture.completedFuture(clusterId);
         }
-        return learning.join(
+        return clusterIdLookup.join(
                 () ->
-                        this.<GetClusterInfoRequest, GetClusterInfoResponse>once(
+                        this.<GetClusterInfoRequest, GetClusterInfoResponse>callOnce(
                                         PlacementDriverGrpc.getGetClusterInfoMethod(),
                                         GetClusterInfoRequest.getDefaultInstance(),
                                         deadline)
-                                .thenApply(info -> checked(info.getClusterId())),
+                                .thenApply(info -> checkClusterId(info.getClusterId())),
                 deadline,
                 name());
     }
 
     /**
-     * Where a key lives; one attempt, fails with {@link RetryableException} where worth another.
+     * Makes one attempt to look up the route of a key. Transient failures are {@link
+     * RetryableException}s.
      */
     public CompletableFuture<RegionRoute> route(Bytes key, Deadline deadline) {
-        return learnClusterId(deadline)
+        return fetchClusterId(deadline)
                 .thenCompose(cluster ->
-                        once(
+                        callOnce(
                                 PlacementDriverGrpc.getGetRegionMethod(),
                                 GetRegionRequest.newBuilder()
                                         .setClusterId(cluster)
                                         .setKey(KvMessageMapper.toProto(key))
                                         .build(),
                                 deadline))
-                .thenApply(this::known);
+                .thenApply(this::fromResponse);
     }
 
-    private RegionRoute known(GetRegionResponse response) {
-        long cluster = checked(response.getClusterId());
+    private RegionRoute fromResponse(GetRegionResponse response) {
+        long cluster = checkClusterId(response.getClusterId());
         if (!response.hasRoute()) {
             throw new RetryableException(
                     "cluster " + Long.toUnsignedString(cluster) + " has no store yet");
         }
-        serves(cluster);
+        pinClusterId(cluster);
         return response.getRoute();
     }
 
     /**
-     * From now on no other cluster will do.
+     * Binds this client to a cluster permanently.
      *
-     * @throws RequestRejectedException as {@link #checked}
+     * @throws RequestRejectedException if it is already bound to another cluster
      */
-    synchronized void serves(long answered) {
-        checked(answered);
-        hasServed = true;
+    synchronized void pinClusterId(long responseClusterId) {
+        checkClusterId(responseClusterId);
+        clusterIdPinned = true;
     }
 
     public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
-        return ask(
+        return callWithRetry(
                 deadline,
-                part ->
-                        learnClusterId(part)
-                                .thenCompose(cluster -> listStores(cluster, part))
-                                .thenApply(this::known));
+                attemptDeadline ->
+                        fetchClusterId(attemptDeadline)
+                                .thenCompose(cluster -> listStores(cluster, attemptDeadline))
+                                .thenApply(this::fromResponse));
     }
 
     private CompletableFuture<ListStoresResponse> listStores(long cluster, Deadline deadline) {
-        return once(
+        return callOnce(
                 PlacementDriverGrpc.getListStoresMethod(),
                 ListStoresRequest.newBuilder().setClusterId(cluster).build(),
                 deadline);
     }
 
-    private List<StoreInfo> known(ListStoresResponse response) {
-        checked(response.getClusterId());
+    private List<StoreInfo> fromResponse(ListStoresResponse response) {
+        checkClusterId(response.getClusterId());
         return response.getStoresList().stream().map(ClusterInfoMapper::store).toList();
     }
 
-    /** May be repeated, so it is until there is an answer. */
+    /** Removes a store. The RPC is idempotent, so it is retried until a response arrives. */
     public CompletableFuture<Void> removeStore(long storeId, Deadline deadline) {
-        AtomicBoolean maybeDone = new AtomicBoolean();
-        return ask(
+        AtomicBoolean maybeApplied = new AtomicBoolean();
+        return callWithRetry(
                         deadline,
-                        part ->
-                                learnClusterId(part)
+                        attemptDeadline ->
+                                fetchClusterId(attemptDeadline)
                                         .thenCompose(cluster ->
-                                                removeStore(cluster, storeId, part, maybeDone)))
+                                                removeStore(
+                                                        cluster,
+                                                        storeId,
+                                                        attemptDeadline,
+                                                        maybeApplied)))
                 .exceptionally(error -> {
                     Throwable cause = Futures.unwrap(error);
-                    throw cause instanceof UnavailableException && maybeDone.get()
+                    throw cause instanceof UnavailableException && maybeApplied.get()
                             ? new OutcomeUnknownException(
                                     "the store may have been removed: " + cause.getMessage(), cause)
                             : new CompletionException(cause);
@@ -203,8 +208,8 @@ public final class PlacementClient {
     }
 
     private CompletableFuture<Void> removeStore(
-            long cluster, long storeId, Deadline deadline, AtomicBoolean maybeDone) {
-        return once(
+            long cluster, long storeId, Deadline deadline, AtomicBoolean maybeApplied) {
+        return callOnce(
                         PlacementDriverGrpc.getRemoveStoreMethod(),
                         RemoveStoreRequest.newBuilder()
                                 .setClusterId(cluster)
@@ -216,7 +221,7 @@ public final class PlacementClient {
                             && Futures.unwrap(error).getCause()
                                     instanceof CallFailedException failed
                             && failed.maybeSent()) {
-                        maybeDone.set(true);
+                        maybeApplied.set(true);
                     }
                 })
                 .thenAccept(done -> {});
@@ -228,7 +233,7 @@ public final class PlacementClient {
 
     private CompletableFuture<List<RegionInfo>> regionsFrom(
             List<RegionInfo> found, Bytes startKey, Deadline deadline) {
-        return ask(deadline, part -> scanRegions(startKey, part))
+        return callWithRetry(deadline, attemptDeadline -> scanRegions(startKey, attemptDeadline))
                 .thenCompose(response -> {
                     response.getRoutesList().stream()
                             .map(ClusterInfoMapper::region)
@@ -244,9 +249,8 @@ public final class PlacementClient {
     }
 
     /**
-     * Where a region lives; one attempt.
-     *
-     * @throws InvalidRequestException in the future, if there is no such region
+     * Makes one attempt to look up the route of a region. The future fails with {@link
+     * InvalidRequestException} if the region does not exist.
      */
     public CompletableFuture<RegionRoute> routeOfRegion(long regionId, Deadline deadline) {
         return routeFrom(Bytes.EMPTY, regionId, deadline);
@@ -256,32 +260,32 @@ public final class PlacementClient {
             Bytes startKey, long regionId, Deadline deadline) {
         return scanRegions(startKey, deadline)
                 .thenCompose(response -> {
-                    checked(response.getClusterId());
+                    checkClusterId(response.getClusterId());
                     Bytes end = Bytes.EMPTY;
                     for (RegionRoute route : response.getRoutesList()) {
                         if (route.getRegion().getId() == regionId) {
-                            serves(response.getClusterId());
+                            pinClusterId(response.getClusterId());
                             return CompletableFuture.completedFuture(route);
                         }
                         end = KvMessageMapper.toBytes(route.getRegion().getEndKey());
                     }
                     if (end.isEmpty()) {
                         throw new InvalidRequestException(
-                                "there is no region " + Long.toUnsignedString(regionId));
+                                "region " + Long.toUnsignedString(regionId) + " does not exist");
                     }
                     return routeFrom(end, regionId, deadline);
                 });
     }
 
-    /** The routes of up to a thousand regions in key order; one attempt. */
+    /** Makes one attempt to fetch the routes of up to 1,000 regions in key order. */
     public CompletableFuture<List<RegionRoute>> routesFrom(Bytes startKey, Deadline deadline) {
         return scanRegions(startKey, deadline).thenApply(ScanRegionsResponse::getRoutesList);
     }
 
     private CompletableFuture<ScanRegionsResponse> scanRegions(Bytes startKey, Deadline deadline) {
-        return learnClusterId(deadline)
+        return fetchClusterId(deadline)
                 .thenCompose(cluster ->
-                        once(
+                        callOnce(
                                 PlacementDriverGrpc.getScanRegionsMethod(),
                                 ScanRegionsRequest.newBuilder()
                                         .setClusterId(cluster)
@@ -292,45 +296,49 @@ public final class PlacementClient {
     }
 
     /**
-     * The first cluster that has served this client is the one it is for.
+     * Checks the cluster ID of a response, or adopts it if no ID is pinned yet.
      *
-     * @throws RequestRejectedException if another one has answered
+     * @throws RequestRejectedException if the response is from another cluster
      */
-    synchronized long checked(long answered) {
-        if (!hasServed) {
-            clusterId = answered;
+    synchronized long checkClusterId(long responseClusterId) {
+        if (!clusterIdPinned) {
+            clusterId = responseClusterId;
         }
-        if (answered != clusterId) {
+        if (responseClusterId != clusterId) {
             throw new RequestRejectedException(
                     name()
                             + " belongs to cluster "
-                            + Long.toUnsignedString(answered)
-                            + ": this client works with cluster "
+                            + Long.toUnsignedString(responseClusterId)
+                            + ", but this client is bound to cluster "
                             + Long.toUnsignedString(clusterId));
         }
-        return answered;
+        return responseClusterId;
     }
 
-    /** A call that was begun then got no answer: the next one is to find a connection. */
-    void failed(long startNanos) {
-        if (System.nanoTime() - startNanos > HANGING_NANOS) {
+    /**
+     * Prepares the connection for the next attempt after a call that started at this time has
+     * failed.
+     */
+    void onCallFailed(long startNanos) {
+        if (System.nanoTime() - startNanos > UNRESPONSIVE_NANOS) {
             channels.reconnect(address);
         } else {
             channels.retryConnecting(address);
         }
     }
 
-    private <Q, A> CompletableFuture<A> once(
-            MethodDescriptor<Q, A> method, Q request, Deadline deadline) {
+    private <Q, R> CompletableFuture<R> callOnce(
+            MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
         long startNanos = System.nanoTime();
-        return UnaryCall.start(channels.to(address), method, request, deadline.remainingNanos())
+        return UnaryCall.start(
+                        channels.channel(address), method, request, deadline.remainingNanos())
                 .result()
-                .handle((answer, error) -> {
+                .handle((response, error) -> {
                     if (error instanceof CallFailedException failed) {
-                        failed(startNanos);
+                        onCallFailed(startNanos);
                         throw ErrorClassifier.ofRead(name(), failed);
                     }
-                    return answer;
+                    return response;
                 });
     }
 }

@@ -14,23 +14,23 @@ import io.grpc.stub.ClientResponseObserver;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One gRPC stream of timestamps, from its first message to its end.
+ * One bidirectional gRPC stream for timestamp requests.
  *
- * <p>{@link #ask} must not be called by two threads at once; {@link #cancel} may come from any.
+ * <p>Calls to {@link #send} must not be concurrent. Any thread may call {@link #cancel}.
  */
 final class TimestampCall implements ClientResponseObserver<GetTsoRequest, GetTsoResponse> {
     private final Channel channel;
     private final Listener listener;
-    private final SentTracer sendWatch = new SentTracer();
+    private final SentTracer sentTracer = new SentTracer();
     private volatile @Nullable ClientCallStreamObserver<GetTsoRequest> requests;
     private volatile boolean cancelled;
 
-    /** Told of what comes back, one thing after the other, on gRPC's threads. */
+    /** Receives the events of a stream sequentially, on gRPC threads. */
     interface Listener {
-        void answered(TimestampCall by, GetTsoResponse response);
+        void onResponse(TimestampCall call, GetTsoResponse response);
 
-        /** Nothing comes any more; may be told more than once. */
-        void ended(TimestampCall by, CallFailedException failure);
+        /** The stream has closed. May be called more than once. */
+        void onClosed(TimestampCall call, CallFailedException failure);
     }
 
     TimestampCall(Channel channel, Listener listener) {
@@ -38,12 +38,12 @@ final class TimestampCall implements ClientResponseObserver<GetTsoRequest, GetTs
         this.listener = listener;
     }
 
-    /** Sends one request; the first one opens the stream. */
-    void ask(int count) {
+    /** Sends a request. The first request opens the stream. */
+    void send(int count) {
         try {
             ClientCallStreamObserver<GetTsoRequest> out = requests;
             if (out == null) {
-                CallOptions options = CallOptions.DEFAULT.withStreamTracerFactory(sendWatch);
+                CallOptions options = CallOptions.DEFAULT.withStreamTracerFactory(sentTracer);
                 out =
                         (ClientCallStreamObserver<GetTsoRequest>)
                                 ClientCalls.asyncBidiStreamingCall(
@@ -52,10 +52,10 @@ final class TimestampCall implements ClientResponseObserver<GetTsoRequest, GetTs
                                         this);
             }
             out.onNext(GetTsoRequest.newBuilder().setCount(count).build());
-        } catch (RuntimeException e) { // cancelled meanwhile
+        } catch (RuntimeException e) { // cancelled concurrently
             onError(e);
         }
-        if (cancelled) { // before there was anything to cancel
+        if (cancelled) { // cancelled before the stream existed
             cancel();
         }
     }
@@ -75,13 +75,13 @@ final class TimestampCall implements ClientResponseObserver<GetTsoRequest, GetTs
 
     @Override
     public void onNext(GetTsoResponse response) {
-        listener.answered(this, response);
+        listener.onResponse(this, response);
     }
 
     @Override
     public void onError(Throwable error) {
-        listener.ended(
-                this, new CallFailedException(Status.fromThrowable(error), sendWatch.maybeSent()));
+        listener.onClosed(
+                this, new CallFailedException(Status.fromThrowable(error), sentTracer.maybeSent()));
     }
 
     @Override

@@ -25,29 +25,29 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Gets timestamps for all callers over one stream.
+ * Batches the timestamp requests of all callers on one stream.
  *
- * <p>One message is under way at a time. Callers who come meanwhile, or while its answer is dealt
- * out, wait, and the next message asks for all of them together: the busier the client, the larger
- * the messages. (It could not leave earlier: the thread that deals out is the one that sends.)
- * Timestamps of a message that was lost are lost too, which does no harm; its callers are asked for
- * again. So they are where a message has no answer for part of their timeout: over a new stream and
- * a new connection, since the old one may be dead without knowing. What still comes over the old
- * stream is ignored, so that timestamps grow.
+ * <p>One request is in flight at a time. Callers that arrive while it is in flight, or while its
+ * response is being distributed, are combined into the next request, so batches grow with the load.
+ * The next request cannot be sent earlier, because the same thread distributes and sends.
  *
- * <p>Invariants, under the lock:
+ * <p>If a request is lost, its timestamps are skipped and it is retried. If it exceeds the
+ * per-attempt timeout, it is retried on a new stream and connection, because the old connection may
+ * be half-open. Late responses on the old stream are ignored to keep timestamps monotonic.
+ *
+ * <p>Invariants, guarded by the lock:
  *
  * <ul>
- *   <li>{@code asked} holds the callers of the message under way, in the order in which its answer
- *       is dealt out; empty: there is no such message
- *   <li>{@code greatest} is the greatest timestamp ever received; the next answer lies above it
+ *   <li>{@code inFlight} contains the callers of the in-flight request in distribution order, and
+ *       is empty if there is no such request.
+ *   <li>{@code maxTimestamp} is the greatest timestamp received. The next response must exceed it.
  * </ul>
  *
- * <p>Thread-safe. Futures are completed, and gRPC is called, outside the lock.
+ * <p>Thread-safe. Futures are completed and gRPC is called outside the lock.
  */
 public final class TimestampStream implements TimestampCall.Listener, AutoCloseable {
-    private static final long SHORTEST_SWEEP_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
-    private static final long PLANNED = -1; // instead of when to sweep: that is planned already
+    private static final long MIN_SWEEP_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final long ALREADY_SCHEDULED = -1; // returned instead of a sweep delay
 
     private record Caller(int count, CompletableFuture<TimestampRange> result, Deadline deadline) {}
 
@@ -59,13 +59,13 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     private final Deque<Caller> waiting = new ArrayDeque<>(); // bounded by max-in-flight
 
     @GuardedBy("this")
-    private List<Caller> asked = List.of();
+    private List<Caller> inFlight = List.of();
 
     @GuardedBy("this")
-    private long askedNanos; // of System.nanoTime, when the message under way was begun
+    private long sentNanos; // System.nanoTime when the in-flight request was sent
 
     @GuardedBy("this")
-    private int inVain; // messages in a row that had no answer for as long as they might take
+    private int timedOutAttempts; // consecutive requests that exceeded the per-attempt timeout
 
     @GuardedBy("this")
     private @Nullable TimestampCall stream;
@@ -74,19 +74,19 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     private Backoff backoff = RetryLoop.newBackoff();
 
     @GuardedBy("this")
-    private boolean pausing; // until the timer fires after a failure
+    private boolean backingOff; // until the timer fires after a failure
 
     @GuardedBy("this")
-    private boolean dealingOut;
+    private boolean distributing;
 
     @GuardedBy("this")
-    private boolean sweepPlanned;
+    private boolean sweepScheduled;
 
     @GuardedBy("this")
-    private String lastFailure = ""; // since the last answer; empty: none
+    private String lastFailure = ""; // since the last response; empty if there was none
 
     @GuardedBy("this")
-    private long greatest;
+    private long maxTimestamp;
 
     @GuardedBy("this")
     private boolean closed;
@@ -105,111 +105,111 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     public CompletableFuture<TimestampRange> next(int count, Deadline deadline) {
         Caller caller = new Caller(count, new CompletableFuture<>(), deadline);
         long sweepAfterNanos;
-        boolean mayAsk;
+        boolean canSend;
         synchronized (this) {
             if (closed) {
                 return CompletableFuture.failedFuture(RetryLoop.clientClosed());
             }
             waiting.add(caller);
             sweepAfterNanos = nextSweepNanos(caller);
-            mayAsk = mayAsk();
+            canSend = canSend();
         }
-        planSweep(sweepAfterNanos);
-        if (mayAsk) {
-            askForWaiting();
+        scheduleSweep(sweepAfterNanos);
+        if (canSend) {
+            sendWaiting();
         }
         return caller.result();
     }
 
-    /** If not, whoever ends what is in the way asks for those who wait. */
+    /** If this is false, the thread that clears the condition sends the next request. */
     @GuardedBy("this")
-    private boolean mayAsk() {
-        return asked.isEmpty() && !dealingOut && !pausing && !closed;
+    private boolean canSend() {
+        return inFlight.isEmpty() && !distributing && !backingOff && !closed;
     }
 
-    private void askForWaiting() {
-        TimestampCall through;
+    private void sendWaiting() {
+        TimestampCall call;
         int count = 0;
         synchronized (this) {
-            if (!mayAsk() || waiting.isEmpty()) {
+            if (!canSend() || waiting.isEmpty()) {
                 return;
             }
-            asked = new ArrayList<>();
-            askedNanos = System.nanoTime();
+            inFlight = new ArrayList<>();
+            sentNanos = System.nanoTime();
             while (!waiting.isEmpty() && count + waiting.peek().count() <= Tso.MAX_COUNT) {
                 Caller caller = waiting.remove();
-                asked.add(caller);
+                inFlight.add(caller);
                 count += caller.count();
             }
             if (stream == null) {
-                stream = new TimestampCall(channels.to(placement.address()), this);
+                stream = new TimestampCall(channels.channel(placement.address()), this);
             }
-            through = stream;
+            call = stream;
         }
-        through.ask(count); // no one else does: there is a message under way now
+        call.send(count); // exclusive, because a request is now in flight
     }
 
     @Override
-    public void answered(TimestampCall by, GetTsoResponse response) {
+    public void onResponse(TimestampCall call, GetTsoResponse response) {
         List<Caller> callers;
-        RuntimeException wrong;
+        RuntimeException error;
         synchronized (this) {
-            if (by != stream) {
+            if (call != stream) {
                 return;
             }
-            callers = asked;
-            asked = List.of();
-            wrong = problem(callers, response);
-            if (wrong == null) {
-                greatest = response.getFirst() + response.getCount() - 1;
+            callers = inFlight;
+            inFlight = List.of();
+            error = validate(callers, response);
+            if (error == null) {
+                maxTimestamp = response.getFirst() + response.getCount() - 1;
                 backoff = RetryLoop.newBackoff();
-                inVain = 0;
+                timedOutAttempts = 0;
                 lastFailure = "";
-                dealingOut = true;
+                distributing = true;
             } else {
                 stream = null;
             }
         }
-        if (wrong == null) {
-            dealOut(callers, response.getFirst());
+        if (error == null) {
+            distribute(callers, response.getFirst());
         } else {
-            by.cancel();
-            callers.forEach(caller -> caller.result().completeExceptionally(wrong));
+            call.cancel();
+            callers.forEach(caller -> caller.result().completeExceptionally(error));
         }
-        askForWaiting();
+        sendWaiting();
     }
 
     @GuardedBy("this")
-    private @Nullable RuntimeException problem(List<Caller> callers, GetTsoResponse response) {
+    private @Nullable RuntimeException validate(List<Caller> callers, GetTsoResponse response) {
         try {
-            placement.serves(response.getClusterId());
+            placement.pinClusterId(response.getClusterId());
         } catch (
                 RequestRejectedException
-                        otherCluster) { // its timestamps may have been given out here
+                        otherCluster) { // its timestamps may duplicate earlier ones
             return otherCluster;
         }
         int count = callers.stream().mapToInt(Caller::count).sum();
         if (response.getCount() != count || count == 0) {
             return new CorruptionException(
                     placement.name()
-                            + " was asked for "
+                            + " received a request for "
                             + count
-                            + " timestamps and sent "
+                            + " timestamps but returned "
                             + Integer.toUnsignedString(response.getCount()));
         }
-        if (Long.compareUnsigned(response.getFirst(), greatest) <= 0) {
+        if (Long.compareUnsigned(response.getFirst(), maxTimestamp) <= 0) {
             return new CorruptionException(
                     placement.name()
-                            + " sent timestamp "
+                            + " returned timestamp "
                             + Long.toUnsignedString(response.getFirst())
                             + " after "
-                            + Long.toUnsignedString(greatest)
-                            + ": timestamps must grow");
+                            + Long.toUnsignedString(maxTimestamp)
+                            + "; timestamps must increase");
         }
         return null;
     }
 
-    private void dealOut(List<Caller> callers, long first) {
+    private void distribute(List<Caller> callers, long first) {
         try {
             long next = first;
             for (Caller caller : callers) {
@@ -218,161 +218,163 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
             }
         } finally {
             synchronized (this) {
-                dealingOut = false;
+                distributing = false;
             }
         }
     }
 
     @Override
-    public void ended(TimestampCall by, CallFailedException failure) {
-        RuntimeException meaning = ErrorClassifier.ofRead(placement.name(), failure);
-        boolean again = meaning instanceof RetryableException;
-        List<Caller> refused = new ArrayList<>();
-        long pauseNanos;
+    public void onClosed(TimestampCall call, CallFailedException failure) {
+        RuntimeException error = ErrorClassifier.ofRead(placement.name(), failure);
+        boolean retryable = error instanceof RetryableException;
+        List<Caller> rejected = new ArrayList<>();
+        long backoffNanos;
         synchronized (this) {
-            if (by != stream) {
+            if (call != stream) {
                 return;
             }
             stream = null;
-            for (int i = asked.size() - 1; i >= 0; i--) {
-                waiting.addFirst(asked.get(i));
+            for (int i = inFlight.size() - 1; i >= 0; i--) {
+                waiting.addFirst(inFlight.get(i));
             }
-            asked = List.of();
-            lastFailure = String.valueOf(meaning.getMessage());
-            pauseNanos = backoff.nextPauseNanos();
-            pausing = again;
-            if (!again) {
-                refused.addAll(waiting);
+            inFlight = List.of();
+            lastFailure = String.valueOf(error.getMessage());
+            backoffNanos = backoff.nextDelayNanos();
+            backingOff = retryable;
+            if (!retryable) {
+                rejected.addAll(waiting);
                 waiting.clear();
             }
         }
-        refused.forEach(caller -> caller.result().completeExceptionally(meaning));
-        if (again) {
-            timer.after(pauseNanos, this::pauseOver);
+        rejected.forEach(caller -> caller.result().completeExceptionally(error));
+        if (retryable) {
+            timer.after(backoffNanos, this::resumeAfterBackoff);
         }
     }
 
-    private void pauseOver() {
+    private void resumeAfterBackoff() {
         synchronized (this) {
-            pausing = false;
+            backingOff = false;
             if (closed) {
                 return;
             }
         }
         channels.retryConnecting(placement.address());
-        askForWaiting();
+        sendWaiting();
     }
 
     /**
-     * When to sweep; the caller plans it, outside of this monitor.
-     *
-     * @param oldest of the callers
+     * Returns the delay of the next sweep. The caller must schedule it after releasing the lock.
      */
     @GuardedBy("this")
     private long nextSweepNanos(Caller oldest) {
-        if (sweepPlanned) {
-            return PLANNED;
+        if (sweepScheduled) {
+            return ALREADY_SCHEDULED;
         }
-        sweepPlanned = true;
+        sweepScheduled = true;
         long afterNanos =
                 Math.min(
                         oldest.deadline().remainingNanos(),
-                        asked.isEmpty() ? patienceNanos(oldest) : untilHangingNanos());
-        return Math.max(SHORTEST_SWEEP_NANOS, afterNanos);
+                        inFlight.isEmpty() ? attemptTimeoutNanos(oldest) : remainingAttemptNanos());
+        return Math.max(MIN_SWEEP_DELAY_NANOS, afterNanos);
     }
 
     /**
-     * The timer has a lock. Before Java 24 virtual threads that wait for a monitor keep their
-     * processors: whoever had this one and waited for that lock could wait for one that has the
-     * lock and gets no processor.
+     * Must be called outside the monitor, because the timer has its own lock. Before Java 24,
+     * virtual threads that wait for a monitor pin their carrier threads. The holder of the timer's
+     * lock could then be left without a carrier, which would deadlock.
      */
-    private void planSweep(long afterNanos) {
-        if (afterNanos != PLANNED) {
+    private void scheduleSweep(long afterNanos) {
+        if (afterNanos != ALREADY_SCHEDULED) {
             timer.after(afterNanos, this::sweep);
         }
     }
 
     @GuardedBy("this")
-    private long patienceNanos(Caller oldest) {
-        return AttemptTimeouts.nanos(oldest.deadline(), inVain);
+    private long attemptTimeoutNanos(Caller oldest) {
+        return AttemptTimeouts.nanos(oldest.deadline(), timedOutAttempts);
     }
 
-    /** How much longer the message under way may take. */
+    /** Returns the time until the in-flight request exceeds its per-attempt timeout. */
     @GuardedBy("this")
-    private long untilHangingNanos() {
-        return askedNanos + patienceNanos(asked.get(0)) - System.nanoTime();
+    private long remainingAttemptNanos() {
+        return sentNanos + attemptTimeoutNanos(inFlight.get(0)) - System.nanoTime();
     }
 
     /**
-     * Ends the calls whose deadline is over, and a stream that does not answer; one timer for all
-     * of them.
+     * Fails expired callers and replaces an unresponsive stream. One timer task serves all callers.
      */
     private void sweep() {
-        List<Caller> over = new ArrayList<>();
-        TimestampCall hanging = null;
+        List<Caller> expired = new ArrayList<>();
+        TimestampCall unresponsive = null;
         long sinceNanos;
-        String why;
-        long sweepAfterNanos = PLANNED;
+        String reason;
+        long sweepAfterNanos = ALREADY_SCHEDULED;
         synchronized (this) {
-            sweepPlanned = false;
+            sweepScheduled = false;
             if (closed) {
                 return;
             }
-            sinceNanos = askedNanos;
-            why = lastFailure.isEmpty() ? notAnswered() : lastFailure;
+            sinceNanos = sentNanos;
+            reason = lastFailure.isEmpty() ? timeoutMessage() : lastFailure;
             // Callers share one timeout, so the oldest comes first.
             while (!waiting.isEmpty() && waiting.peek().deadline().isExpired()) {
-                over.add(waiting.remove());
+                expired.add(waiting.remove());
             }
-            int askedOver = 0;
-            while (askedOver < asked.size() && asked.get(askedOver).deadline().isExpired()) {
-                over.add(asked.get(askedOver));
-                askedOver++;
+            int expiredInFlight = 0;
+            while (expiredInFlight < inFlight.size()
+                    && inFlight.get(expiredInFlight).deadline().isExpired()) {
+                expired.add(inFlight.get(expiredInFlight));
+                expiredInFlight++;
             }
-            if (!asked.isEmpty() && (askedOver == asked.size() || untilHangingNanos() <= 0)) {
-                for (int i = asked.size() - 1; i >= askedOver; i--) {
-                    waiting.addFirst(asked.get(i));
+            if (!inFlight.isEmpty()
+                    && (expiredInFlight == inFlight.size() || remainingAttemptNanos() <= 0)) {
+                for (int i = inFlight.size() - 1; i >= expiredInFlight; i--) {
+                    waiting.addFirst(inFlight.get(i));
                 }
-                asked = List.of();
-                hanging = stream;
+                inFlight = List.of();
+                unresponsive = stream;
                 stream = null;
-                inVain++;
-                lastFailure = notAnswered();
-                pausing = hanging != null; // until the next stream gets another connection
+                timedOutAttempts++;
+                lastFailure = timeoutMessage();
+                backingOff = unresponsive != null; // until the channel has been told to reconnect
             }
-            Caller next = askedOver < asked.size() ? asked.get(askedOver) : waiting.peek();
+            Caller next =
+                    expiredInFlight < inFlight.size()
+                            ? inFlight.get(expiredInFlight)
+                            : waiting.peek();
             if (next != null) {
                 sweepAfterNanos = nextSweepNanos(next);
             }
         }
-        planSweep(sweepAfterNanos);
-        if (hanging != null) {
-            hanging.cancel();
-            placement.failed(sinceNanos);
-            pauseOver();
+        scheduleSweep(sweepAfterNanos);
+        if (unresponsive != null) {
+            unresponsive.cancel();
+            placement.onCallFailed(sinceNanos);
+            resumeAfterBackoff();
         }
-        for (Caller caller : over) {
+        for (Caller caller : expired) {
             caller.result()
                     .completeExceptionally(
-                            new UnavailableException(why + caller.deadline().gaveUp()));
+                            new UnavailableException(reason + caller.deadline().timeoutSuffix()));
         }
-        askForWaiting();
+        sendWaiting();
     }
 
-    private String notAnswered() {
-        return placement.name() + " has not answered";
+    private String timeoutMessage() {
+        return placement.name() + " has not responded";
     }
 
-    /** Fails all callers. Closing twice is fine. */
+    /** Fails all pending callers. Idempotent. */
     @Override
     public void close() {
-        List<Caller> left = new ArrayList<>();
+        List<Caller> pending = new ArrayList<>();
         TimestampCall open;
         synchronized (this) {
             closed = true;
-            left.addAll(asked);
-            left.addAll(waiting);
-            asked = List.of();
+            pending.addAll(inFlight);
+            pending.addAll(waiting);
+            inFlight = List.of();
             waiting.clear();
             open = stream;
             stream = null;
@@ -380,6 +382,6 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
         if (open != null) {
             open.cancel();
         }
-        left.forEach(caller -> caller.result().completeExceptionally(RetryLoop.clientClosed()));
+        pending.forEach(caller -> caller.result().completeExceptionally(RetryLoop.clientClosed()));
     }
 }

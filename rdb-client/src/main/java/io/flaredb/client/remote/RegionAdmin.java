@@ -23,25 +23,28 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
-/** What an operator does to a region by hand, through its leader. Thread-safe. */
+/**
+ * Executes membership changes, leadership transfers and consistency checks through a region's
+ * leader. Thread-safe.
+ */
 final class RegionAdmin {
-    /** Longest time in which a leader is looked for that starts a check. */
-    private static final Duration CHECK_START = Duration.ofSeconds(10);
+    /** The time limit for finding a leader that starts a consistency check. */
+    private static final Duration CHECK_START_TIMEOUT = Duration.ofSeconds(10);
 
-    /** Longest time in which a replica is asked anew that cannot be reached or is not ready. */
-    private static final Duration CHECK_RETRIES = Duration.ofSeconds(2);
+    /** The time limit for retrying a replica that is unreachable or not ready. */
+    private static final Duration REPLICA_RETRY_TIMEOUT = Duration.ofSeconds(2);
 
-    private final RegionLocator router;
+    private final RegionLocator locator;
     private final RegionRequestSender regions;
     private final StoreRpcClient stores;
     private final RetryLoop retry;
 
     RegionAdmin(
-            RegionLocator router,
+            RegionLocator locator,
             RegionRequestSender regions,
             StoreRpcClient stores,
             RetryLoop retry) {
-        this.router = router;
+        this.locator = locator;
         this.regions = regions;
         this.stores = stores;
         this.retry = retry;
@@ -89,44 +92,50 @@ final class RegionAdmin {
     CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
         return regions.sendByRegionId(
                         regionId,
-                        RegionMethods.START_CHECK,
+                        RegionMethods.COMPUTE_HASH,
                         route ->
                                 ComputeHashRequest.newBuilder().setContext(route.context()).build(),
-                        atMost(CHECK_START, deadline))
+                        atMost(CHECK_START_TIMEOUT, deadline))
                 .thenCompose(started -> collect(started, deadline));
     }
 
     private CompletableFuture<ConsistencyReport> collect(
             ComputeHashResponse started, Deadline deadline) {
-        // Less than there is, so that one replica that hangs does not cost what the others said.
-        Deadline within = Deadline.after(Duration.ofNanos(deadline.remainingNanos() / 10 * 9));
-        List<CompletableFuture<Answer>> answers =
+        // Stop before the deadline, so that one unresponsive replica does not discard the other
+        // results.
+        Deadline replicaDeadline =
+                Deadline.after(Duration.ofNanos(deadline.remainingNanos() / 10 * 9));
+        List<CompletableFuture<ReplicaResult>> results =
                 started.getRegion().getPeersList().stream()
-                        .map(peer -> ask(started, peer, within))
+                        .map(peer -> fetchChecksum(started, peer, replicaDeadline))
                         .toList();
-        return CompletableFuture.allOf(answers.toArray(CompletableFuture<?>[]::new))
+        return CompletableFuture.allOf(results.toArray(CompletableFuture<?>[]::new))
                 .thenApply(all ->
-                        put(
+                        toReport(
                                 started.getRegion(),
-                                answers.stream().map(CompletableFuture::join).toList()));
+                                results.stream().map(CompletableFuture::join).toList()));
     }
 
-    /** What a replica answered, or the reason why it did not. */
-    private record Answer(long storeId, GetHashResponse response, String problem) {}
+    /** A replica's response, or the reason why there is none. */
+    private record ReplicaResult(long storeId, GetHashResponse response, String failure) {}
 
-    private CompletableFuture<Answer> ask(
+    private CompletableFuture<ReplicaResult> fetchChecksum(
             ComputeHashResponse started, Peer peer, Deadline deadline) {
         long storeId = peer.getStoreId();
         return retry.run(
-                        atMost(CHECK_RETRIES, deadline), // an attempt may take longer
+                        atMost(
+                                REPLICA_RETRY_TIMEOUT,
+                                deadline), // limits retries, not a single attempt
                         () ->
-                                router.replica(started.getRegion(), storeId, deadline)
-                                        .thenCompose(route -> once(route, started, peer, deadline)))
+                                locator.replica(started.getRegion(), storeId, deadline)
+                                        .thenCompose(route ->
+                                                fetchChecksumOnce(route, started, peer, deadline)))
                 .handle((response, error) -> {
                     if (error == null) {
-                        return new Answer(storeId, response, "");
+                        return new ReplicaResult(storeId, response, "");
                     }
-                    return new Answer(storeId, GetHashResponse.getDefaultInstance(), reason(error));
+                    return new ReplicaResult(
+                            storeId, GetHashResponse.getDefaultInstance(), reason(error));
                 });
     }
 
@@ -134,7 +143,7 @@ final class RegionAdmin {
         Throwable cause = Futures.unwrap(error);
         if (cause instanceof UnavailableException
                 && cause.getCause() instanceof RetryableException last) {
-            return String.valueOf(last.getMessage()); // not how long it was tried again
+            return String.valueOf(last.getMessage()); // omit the retry duration
         }
         return cause instanceof FlareDbException known ? known.getMessage() : cause.toString();
     }
@@ -143,11 +152,11 @@ final class RegionAdmin {
         return deadline.remainingNanos() < limit.toNanos() ? deadline : Deadline.after(limit);
     }
 
-    private CompletableFuture<GetHashResponse> once(
+    private CompletableFuture<GetHashResponse> fetchChecksumOnce(
             Route route, ComputeHashResponse started, Peer peer, Deadline deadline) {
-        return stores.askReplica(
+        return stores.sendToReplica(
                 route,
-                RegionMethods.GET_CHECK,
+                RegionMethods.GET_HASH,
                 GetHashRequest.newBuilder()
                         .setContext(route.context())
                         .setCheckId(started.getCheckId())
@@ -156,36 +165,36 @@ final class RegionAdmin {
                 deadline);
     }
 
-    private static ConsistencyReport put(Region region, List<Answer> answers) {
+    private static ConsistencyReport toReport(Region region, List<ReplicaResult> results) {
         long index =
-                answers.stream()
-                        .filter(answer -> answer.problem().isEmpty())
+                results.stream()
+                        .filter(result -> result.failure().isEmpty())
                         .findFirst()
-                        .map(answer -> answer.response().getIndex())
+                        .map(result -> result.response().getIndex())
                         .orElse(0L);
         List<ConsistencyReport.Replica> replicas = new ArrayList<>();
-        for (Answer answer : answers) {
-            replicas.add(replica(answer, index));
+        for (ReplicaResult result : results) {
+            replicas.add(replica(result, index));
         }
         return new ConsistencyReport(region.getId(), index, replicas);
     }
 
-    private static ConsistencyReport.Replica replica(Answer answer, long index) {
-        if (!answer.problem().isEmpty()) {
-            return new ConsistencyReport.Missing(answer.storeId(), answer.problem());
+    private static ConsistencyReport.Replica replica(ReplicaResult result, long index) {
+        if (!result.failure().isEmpty()) {
+            return new ConsistencyReport.Missing(result.storeId(), result.failure());
         }
-        GetHashResponse response = answer.response();
+        GetHashResponse response = result.response();
         return response.getIndex() == index
                 ? new ConsistencyReport.Computed(
-                        answer.storeId(),
+                        result.storeId(),
                         response.getChecksum(),
                         response.getRawKeys(),
                         response.getCasKeys())
                 : new ConsistencyReport.Missing(
-                        answer.storeId(),
-                        "looked at log index "
+                        result.storeId(),
+                        "computed its checksum at log index "
                                 + Long.toUnsignedString(response.getIndex())
-                                + ", another replica at "
+                                + ", but another replica used index "
                                 + Long.toUnsignedString(index));
     }
 }

@@ -13,37 +13,37 @@ import io.flaredb.proto.region.RemovePeerResponse;
 import io.flaredb.proto.region.TransferLeaderRequest;
 import io.flaredb.proto.region.TransferLeaderResponse;
 
-/** The methods of the store's service for whoever looks after regions. */
+/** The descriptions of a store's region administration RPCs. */
 final class RegionMethods {
     static final StoreMethod<TransferLeaderRequest, TransferLeaderResponse> TRANSFER_LEADER =
             new StoreMethod<>(
                     FlareRegionGrpc.getTransferLeaderMethod(),
                     Effect.CHANGE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
+                    r -> r.hasRegionError() ? r.getRegionError() : null);
 
     static final StoreMethod<AddPeerRequest, AddPeerResponse> ADD_PEER =
             new StoreMethod<>(
                     FlareRegionGrpc.getAddPeerMethod(),
                     Effect.CHANGE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
+                    r -> r.hasRegionError() ? r.getRegionError() : null);
 
     static final StoreMethod<RemovePeerRequest, RemovePeerResponse> REMOVE_PEER =
             new StoreMethod<>(
                     FlareRegionGrpc.getRemovePeerMethod(),
                     Effect.CHANGE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
+                    r -> r.hasRegionError() ? r.getRegionError() : null);
 
-    static final StoreMethod<ComputeHashRequest, ComputeHashResponse> START_CHECK =
+    static final StoreMethod<ComputeHashRequest, ComputeHashResponse> COMPUTE_HASH =
             new StoreMethod<>(
                     FlareRegionGrpc.getComputeHashMethod(),
-                    Effect.NONE, // one check too many does no harm
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
+                    Effect.NONE, // a duplicate check is harmless
+                    r -> r.hasRegionError() ? r.getRegionError() : null);
 
-    static final StoreMethod<GetHashRequest, GetHashResponse> GET_CHECK =
+    static final StoreMethod<GetHashRequest, GetHashResponse> GET_HASH =
             new StoreMethod<>(
                     FlareRegionGrpc.getGetHashMethod(),
                     Effect.NONE,
-                    a -> a.hasRegionError() ? a.getRegionError() : null);
+                    r -> r.hasRegionError() ? r.getRegionError() : null);
 
     private RegionMethods() {}
 }

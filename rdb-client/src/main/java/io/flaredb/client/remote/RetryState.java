@@ -15,52 +15,62 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What one operation went through so far: how long its next attempt may take, and what each store
- * had to say. Its attempts begin one after the other; the parts of a batch have one each.
+ * The retry state of one operation: its per-attempt timeout, whether it may have been applied, and
+ * the last failure at each store. Attempts start sequentially. Each part of a multi-region batch
+ * has its own state.
  */
 final class RetryState {
-    /** On a slow line a large request takes long to send, and as long again if sent elsewhere. */
+    /**
+     * The assumed minimum bandwidth. On a slow link, hedging a large request early would only
+     * double the traffic.
+     */
     private static final long SLOW_BYTES_PER_SECOND = 1 << 20;
 
-    private static final int LARGE_PART = 2; // of the timeout, at most
+    // the transfer allowance extends the hedge delay to at most half the timeout
+    private static final int MAX_HEDGE_DELAY_DIVISOR = 2;
 
     private final Deadline deadline;
-    private final Function<SessionExpiredException, RuntimeException> ifForgotten;
-    private @Nullable Map<Long, String> failures; // by store; null: none, as nearly always
-    private int hanging;
+    private final Function<SessionExpiredException, RuntimeException> sessionExpiryHandler;
+    private @Nullable Map<Long, String> failures; // by store ID; allocated on the first failure
+    private int timedOutAttempts;
 
-    @GuardedBy("this") // one that was overtaken ends beside the others
-    private int unanswered;
+    @GuardedBy("this") // a superseded attempt can complete concurrently
+    private int unresolvedAttempts;
 
-    private RetryLoop.@Nullable AttemptContext turn; // null: they do not overlap
+    private RetryLoop.@Nullable AttemptContext context; // null if attempts cannot overlap
 
     RetryState(Deadline deadline) {
-        this(deadline, forgotten -> forgotten);
+        this(deadline, expired -> expired);
     }
 
     /**
-     * @param ifForgotten says what an attempt fails with whose number a region has forgotten
+     * Creates the state of a write.
+     *
+     * @param sessionExpiryHandler returns the failure of an attempt whose session has expired in
+     *     the region
      */
-    RetryState(Deadline deadline, Function<SessionExpiredException, RuntimeException> ifForgotten) {
+    RetryState(
+            Deadline deadline,
+            Function<SessionExpiredException, RuntimeException> sessionExpiryHandler) {
         this.deadline = deadline;
-        this.ifForgotten = ifForgotten;
+        this.sessionExpiryHandler = sessionExpiryHandler;
     }
 
-    /** To be called for each, with what the loop tells it. */
-    RetryState bind(RetryLoop.AttemptContext turn) {
-        this.turn = turn;
+    /** Sets the context of the current attempt. Must be called for each attempt. */
+    RetryState bind(RetryLoop.AttemptContext context) {
+        this.context = context;
         return this;
     }
 
-    /** Lets the next one begin while the last one may still be answered. */
-    void goOn(RetryableException why) {
-        Objects.requireNonNull(turn).goOn(why);
+    /** Starts the next attempt while the current one remains in flight. */
+    void hedge(RetryableException reason) {
+        Objects.requireNonNull(context).hedge(reason);
     }
 
-    /** Runs an action once the operation has ended, if they may overlap. */
-    void whenOver(Runnable action) {
-        if (turn != null) {
-            turn.whenOver(action);
+    /** Runs an action when the operation completes, if its attempts can overlap. */
+    void whenComplete(Runnable action) {
+        if (context != null) {
+            context.whenComplete(action);
         }
     }
 
@@ -69,66 +79,71 @@ final class RetryState {
     }
 
     /**
-     * How long to wait for one store before another is asked.
+     * Returns how long to wait for one store before starting another attempt.
      *
-     * @param bytes to be sent until then
+     * @param bytes the amount of data that must be sent in that time
      */
-    long patienceNanos(long bytes) {
-        long nanos = AttemptTimeouts.nanos(deadline, hanging);
+    long attemptTimeoutNanos(long bytes) {
+        long nanos = AttemptTimeouts.nanos(deadline, timedOutAttempts);
         long sendingNanos = TimeUnit.SECONDS.toNanos(bytes) / SLOW_BYTES_PER_SECOND;
         return Math.max(
-                nanos, Math.min(nanos + sendingNanos, deadline.timeoutNanos() / LARGE_PART));
+                nanos,
+                Math.min(nanos + sendingNanos, deadline.timeoutNanos() / MAX_HEDGE_DELAY_DIVISOR));
     }
 
-    /** Whether the timeout is too short for a second store to be asked. */
-    boolean isOnlyOne() {
+    /** Returns whether the timeout is too short to try a second store. */
+    boolean allowsOnlyOneAttempt() {
         return deadline.timeoutNanos() <= AttemptTimeouts.MIN_NANOS;
     }
 
-    /** The last attempt was cut short. */
-    void wasCut() {
-        hanging++;
-    }
-
-    /** An attempt has no answer and may have been carried out, or may still be. Once for each. */
-    synchronized void mayHaveBeenSent() {
-        unanswered++;
-    }
-
-    /** One of those, which went on while others were made, was answered with a region error. */
-    synchronized void wasRefusedAfterAll() {
-        unanswered--;
-    }
-
-    RuntimeException forgotten(SessionExpiredException forgotten) {
-        return ifForgotten.apply(forgotten);
-    }
-
-    /** False: the operation has surely had no effect, whatever its last attempt came to. */
-    synchronized boolean mayHaveBeenApplied() {
-        return unanswered > 0;
+    /** Records that the last attempt exceeded its per-attempt timeout. */
+    void recordAttemptTimeout() {
+        timedOutAttempts++;
     }
 
     /**
-     * Notes why an attempt failed.
-     *
-     * @param what to be read behind the store's name
-     * @return why the operation failed so far, for a person
+     * Records an attempt that has no response and may be applied. Call at most once per attempt.
      */
-    String note(Route route, String what) {
-        Map<Long, String> noted = failures;
-        if (noted == null) {
-            noted = new LinkedHashMap<>();
-            failures = noted;
+    synchronized void recordUnresolvedAttempt() {
+        unresolvedAttempts++;
+    }
+
+    /**
+     * Records that a superseded attempt later received a region error, and therefore had no effect.
+     */
+    synchronized void recordLateRejection() {
+        unresolvedAttempts--;
+    }
+
+    RuntimeException onSessionExpired(SessionExpiredException expired) {
+        return sessionExpiryHandler.apply(expired);
+    }
+
+    /** Returns false only if no attempt can have taken effect. */
+    synchronized boolean mayHaveBeenApplied() {
+        return unresolvedAttempts > 0;
+    }
+
+    /**
+     * Records why an attempt failed.
+     *
+     * @param description the text that follows the store's name
+     * @return an error message with the last failure at each store
+     */
+    String recordFailure(Route route, String description) {
+        Map<Long, String> byStore = failures;
+        if (byStore == null) {
+            byStore = new LinkedHashMap<>();
+            failures = byStore;
         }
-        noted.remove(route.storeId()); // to the end
-        noted.put(route.storeId(), route.store() + " " + what);
-        if (noted.size() == 1) {
-            return route.store() + " " + what;
+        byStore.remove(route.storeId()); // move it to the end
+        byStore.put(route.storeId(), route.store() + " " + description);
+        if (byStore.size() == 1) {
+            return route.store() + " " + description;
         }
         return (route.isStaleRead() ? "no replica of region " : "no leader of region ")
                 + Long.toUnsignedString(route.regionId())
-                + " answers: "
-                + String.join("; ", noted.values());
+                + " is available: "
+                + String.join("; ", byStore.values());
     }
 }

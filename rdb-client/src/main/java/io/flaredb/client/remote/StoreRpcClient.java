@@ -30,26 +30,30 @@ import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Single attempts at single stores: sends requests, heeds region errors, and tells the router what
- * it learnt.
+ * Sends single attempts to stores, handles region errors, and updates routes and store health.
+ * Thread-safe.
  *
- * <p>A read or write waits for one store for part of its timeout only, then another is asked as
- * well, and the first answer counts: a write's number makes a repeat of it safe. A change of a
- * region that may have been sent waits for its answer as long as it may. Thread-safe.
+ * <p>Reads and writes are hedged. If a store does not respond within the per-attempt timeout,
+ * another attempt starts, and the first response wins. The request ID makes this safe for writes. A
+ * membership change or leadership transfer that may have been sent is never hedged and waits until
+ * its deadline.
  */
 final class StoreRpcClient {
-    /** As stores ask for: a large request is not sent again for nothing all the time. */
-    private static final long PUT_BACK_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
+    /**
+     * The backoff that stores request with a pushback. It avoids resending a large request
+     * continuously.
+     */
+    private static final long PUSHBACK_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
 
     private final ChannelPool channels;
-    private final RegionLocator router;
-    private final StoreHealth suspects;
+    private final RegionLocator locator;
+    private final StoreHealth health;
     private final Timer timer;
 
-    StoreRpcClient(ChannelPool channels, RegionLocator router, StoreHealth suspects, Timer timer) {
+    StoreRpcClient(ChannelPool channels, RegionLocator locator, StoreHealth health, Timer timer) {
         this.channels = channels;
-        this.router = router;
-        this.suspects = suspects;
+        this.locator = locator;
+        this.health = health;
         this.timer = timer;
     }
 
@@ -58,170 +62,197 @@ final class StoreRpcClient {
      *
      * @param decoder maps a successful response; applying it here saves a future stage
      */
-    <Q, A, T> CompletableFuture<T> attempt(
+    <Q, R, T> CompletableFuture<T> attempt(
             Route route,
-            StoreMethod<Q, A> method,
+            StoreMethod<Q, R> method,
             Q request,
-            BiFunction<RegionRef, A, T> decoder,
-            RetryState attempts) {
-        long leftNanos = attempts.deadline().remainingNanos();
-        if (leftNanos <= 0) { // a caller's function took it all, say: no answer could come in time
-            throw new RetryableException("there was no time left to ask " + route.store());
+            BiFunction<RegionRef, R, T> decoder,
+            RetryState state) {
+        long remainingNanos = state.deadline().remainingNanos();
+        if (remainingNanos <= 0) { // for example, the function of an update used up the time
+            throw new RetryableException(
+                    "there was no time left to send the request to " + route.store());
         }
         int bytes = ((MessageLite) request).getSerializedSize();
-        long aheadBytes = // they share the line
+        long inFlightBytes = // large requests share the bandwidth
                 bytes < LargeRequestLimiter.LARGE_BYTES
                         ? 0
-                        : channels.largeRequests(route.address()).underWayBytes();
-        long patienceNanos = Math.min(leftNanos, attempts.patienceNanos(bytes + aheadBytes));
-        Attempt<Q, A> attempt =
-                new Attempt<>(route, method, request, attempts, leftNanos, patienceNanos);
+                        : channels.largeRequests(route.address()).inFlightBytes();
+        long attemptTimeoutNanos =
+                Math.min(remainingNanos, state.attemptTimeoutNanos(bytes + inFlightBytes));
+        Attempt<Q, R> attempt =
+                new Attempt<>(route, method, request, state, remainingNanos, attemptTimeoutNanos);
         return Futures.started(attempt::start)
-                .handle((response, error) -> decoder.apply(route, attempt.ended(response, error)));
+                .handle((response, error) ->
+                        decoder.apply(route, attempt.onComplete(response, error)));
     }
 
-    /** One attempt, which may go on while the next one is made. */
-    private final class Attempt<Q, A> {
+    /** One attempt. It may remain in flight after a hedged attempt has started. */
+    private final class Attempt<Q, R> {
         private final Route route;
-        private final StoreMethod<Q, A> method;
+        private final StoreMethod<Q, R> method;
         private final Q request;
-        private final RetryState attempts;
-        private final long leftNanos;
-        private final long patienceNanos;
-        private final boolean isPart; // of the time that is left: there is some for another
-        private final AtomicBoolean over = new AtomicBoolean(); // it has ended, or was overtaken
+        private final RetryState state;
+        private final long remainingNanos;
+        private final long attemptTimeoutNanos;
+        private final boolean canHedge; // whether time remains for another attempt
+        private final AtomicBoolean finished = new AtomicBoolean(); // completed or superseded
 
         /**
-         * @param leftNanos how long the operation may take yet
-         * @param patienceNanos how long this may take before another attempt is made; at most that
+         * Creates an attempt.
+         *
+         * @param remainingNanos the time until the operation's deadline
+         * @param attemptTimeoutNanos the time until the next attempt starts; at most {@code
+         *     remainingNanos}
          */
         Attempt(
                 Route route,
-                StoreMethod<Q, A> method,
+                StoreMethod<Q, R> method,
                 Q request,
-                RetryState attempts,
-                long leftNanos,
-                long patienceNanos) {
+                RetryState state,
+                long remainingNanos,
+                long attemptTimeoutNanos) {
             this.route = route;
             this.method = method;
             this.request = request;
-            this.attempts = attempts;
-            this.leftNanos = leftNanos;
-            this.patienceNanos = patienceNanos;
-            this.isPart = patienceNanos < leftNanos;
+            this.state = state;
+            this.remainingNanos = remainingNanos;
+            this.attemptTimeoutNanos = attemptTimeoutNanos;
+            this.canHedge = attemptTimeoutNanos < remainingNanos;
         }
 
-        /** Fails with a {@link CallFailedException}. */
-        CompletableFuture<A> start() {
-            int bytes = ((MessageLite) request).getSerializedSize(); // known by now
+        /** Sends the request. The future fails with a {@link CallFailedException}. */
+        CompletableFuture<R> start() {
+            int bytes = ((MessageLite) request).getSerializedSize(); // cached by protobuf
             if (bytes >= LargeRequestLimiter.LARGE_BYTES) {
                 return channels.largeRequests(route.address())
-                        .send(bytes, patienceNanos, timer, this::call);
+                        .send(bytes, attemptTimeoutNanos, timer, this::call);
             }
-            KvMethod.Batching<Q, A> batching = method.batching();
+            KvMethod.Batching<Q, R> batching = method.batching();
             if (batching != null) {
-                return channels.commands(route.address())
-                        .send(batching, request, patienceNanos, leftNanos, this::isSlow);
+                return channels.batcher(route.address())
+                        .send(
+                                batching,
+                                request,
+                                attemptTimeoutNanos,
+                                remainingNanos,
+                                this::startHedgedAttempt);
             }
-            return call(patienceNanos);
+            return call(attemptTimeoutNanos);
         }
 
-        private CompletableFuture<A> call(long patienceNanos) {
-            UnaryCall<A> call =
+        private CompletableFuture<R> call(long attemptTimeoutNanos) {
+            UnaryCall<R> call =
                     UnaryCall.start(
-                            channels.to(route.address()),
+                            channels.channel(route.address()),
                             method.descriptor(),
                             request,
-                            isPart ? attempts.deadline().remainingNanos() : patienceNanos);
+                            canHedge ? state.deadline().remainingNanos() : attemptTimeoutNanos);
             try {
                 if (method.effect() != StoreMethod.Effect.CHANGE) {
-                    attempts.whenOver(() -> cancelOvertaken(call));
+                    state.whenComplete(() -> cancelSuperseded(call));
                 }
-                if (isPart) {
-                    Runnable forget = timer.after(patienceNanos, () -> patienceIsOver(call));
-                    call.result().whenComplete((answer, error) -> forget.run());
+                if (canHedge) {
+                    Runnable cancelTimeout =
+                            timer.after(attemptTimeoutNanos, () -> onAttemptTimeout(call));
+                    call.result().whenComplete((response, error) -> cancelTimeout.run());
                 }
-            } catch (Error e) { // there is no memory for that, say
-                attempts.mayHaveBeenSent();
+            } catch (Error e) { // for example, out of memory
+                state.recordUnresolvedAttempt();
                 throw e;
             }
             return call.result();
         }
 
-        /** For another attempt has been answered first, which says nothing against this store. */
-        private void cancelOvertaken(UnaryCall<A> call) {
+        /**
+         * Cancels the call because another attempt completed first. This does not affect the
+         * store's health.
+         */
+        private void cancelSuperseded(UnaryCall<R> call) {
             if (!call.result().isDone()) {
-                over.set(true);
+                finished.set(true);
                 call.cancel();
             }
         }
 
-        private void patienceIsOver(UnaryCall<A> call) {
-            boolean goesOn = call.cancelUnlessSent(); // else it can go elsewhere
-            if (goesOn && method.effect() != StoreMethod.Effect.CHANGE) {
-                isSlow();
+        private void onAttemptTimeout(UnaryCall<R> call) {
+            boolean stillInFlight =
+                    call.cancelUnlessSent(); // an unsent request can go to another store
+            if (stillInFlight && method.effect() != StoreMethod.Effect.CHANGE) {
+                startHedgedAttempt();
             }
         }
 
-        private void isSlow() {
-            if (over.compareAndSet(false, true)) {
-                attempts.goOn(
+        private void startHedgedAttempt() {
+            if (finished.compareAndSet(false, true)) {
+                state.hedge(
                         (RetryableException)
                                 failure(new CallFailedException(Status.DEADLINE_EXCEEDED, true)));
             }
         }
 
-        A ended(A answer, @Nullable Throwable error) {
-            RegionError refused = error == null ? method.regionError().apply(answer) : null;
-            boolean isLast = over.compareAndSet(false, true);
+        R onComplete(R response, @Nullable Throwable error) {
+            RegionError rejection = error == null ? method.regionError().apply(response) : null;
+            boolean isCurrent = finished.compareAndSet(false, true);
             if (error == null) {
-                suspects.clear(route.storeId(), route.regionId());
-                if (refused == null) {
-                    return answer;
+                health.clear(route.storeId(), route.regionId());
+                if (rejection == null) {
+                    return response;
                 }
             }
-            if (!isLast) {
-                if (refused != null) {
-                    attempts.wasRefusedAfterAll();
+            if (!isCurrent) {
+                if (rejection != null) {
+                    state.recordLateRejection();
                 }
-                throw RetryLoop.OVERTAKEN;
+                throw RetryLoop.SUPERSEDED;
             }
             if (error instanceof CallFailedException failed) {
                 throw failure(failed);
             }
             rethrow(error);
-            throw heed(route, Objects.requireNonNull(refused), attempts);
+            throw handleRegionError(route, Objects.requireNonNull(rejection), state);
         }
 
         private RuntimeException failure(CallFailedException failed) {
-            return callFailed(route, method, failed, isPart, patienceNanos, attempts);
+            return callFailed(route, method, failed, canHedge, attemptTimeoutNanos, state);
         }
     }
 
-    /** As {@link #attempt}, but what comes of it says nothing of who leads. */
-    <Q, A> CompletableFuture<A> askReplica(
-            Route route, StoreMethod<Q, A> method, Q request, Deadline deadline) {
-        long leftNanos = deadline.remainingNanos();
-        return new Attempt<>(route, method, request, new RetryState(deadline), leftNanos, leftNanos)
+    /**
+     * Like {@link #attempt}, but addresses one specific replica and draws no conclusions about the
+     * leader.
+     */
+    <Q, R> CompletableFuture<R> sendToReplica(
+            Route route, StoreMethod<Q, R> method, Q request, Deadline deadline) {
+        long remainingNanos = deadline.remainingNanos();
+        return new Attempt<>(
+                        route,
+                        method,
+                        request,
+                        new RetryState(deadline),
+                        remainingNanos,
+                        remainingNanos)
                 .start()
-                .handle((answer, error) -> {
+                .handle((response, error) -> {
                     if (error instanceof CallFailedException failed) {
                         channels.retryConnecting(route.address());
-                        router.refresh(route); // the store may have another address by now
+                        locator.refresh(route); // the store's address may have changed
                         throw ErrorClassifier.ofRead(route.store(), failed);
                     }
                     rethrow(error);
-                    RegionError refused = method.regionError().apply(answer);
-                    if (refused != null) {
-                        router.refresh(route);
+                    RegionError rejection = method.regionError().apply(response);
+                    if (rejection != null) {
+                        locator.refresh(route);
                         throw new RetryableException(
-                                route.store() + " does not say: " + refused.getKindCase());
+                                route.store()
+                                        + " returned a region error: "
+                                        + rejection.getKindCase());
                     }
-                    return answer;
+                    return response;
                 });
     }
 
-    /** What is no answer of any kind: there was no memory for the request, say. */
+    /** Propagates a local failure, such as running out of memory. */
     private static void rethrow(@Nullable Throwable error) {
         if (error != null) {
             throw new CompletionException(error);
@@ -232,147 +263,169 @@ final class StoreRpcClient {
             Route route,
             StoreMethod<?, ?> method,
             CallFailedException failed,
-            boolean wasPart,
+            boolean canHedge,
             long waitedNanos,
-            RetryState attempts) {
+            RetryState state) {
         if (failed.status().getCode() == Status.Code.UNIMPLEMENTED) {
-            return notThere(route, "is another kind of server, or an older one", attempts);
+            return onRegionMissing(route, "is another kind of server or an older version", state);
         }
-        if (failed.status() == UnaryCall.PUT_BACK) { // by a store that is well
+        if (failed.status() == UnaryCall.PUSHBACK) { // backpressure from a healthy store
             return new RetryableException(
-                    attempts.note(route, failed.happened()), PUT_BACK_PAUSE_NANOS, failed);
+                    state.recordFailure(route, failed.describe()), PUSHBACK_BACKOFF_NANOS, failed);
         }
-        RuntimeException meaning =
+        RuntimeException classified =
                 switch (method.effect()) {
                     case NONE -> ErrorClassifier.ofRead(route.store(), failed);
                     case WRITE -> ErrorClassifier.ofWrite(route.store(), failed);
                     case CHANGE -> ErrorClassifier.ofChange(route.store(), failed);
                 };
         if (failed.maybeSent() && !ErrorClassifier.hadNoEffect(failed)) {
-            attempts.mayHaveBeenSent();
+            state.recordUnresolvedAttempt();
         }
         boolean timedOut = failed.status().getCode() == Status.Code.DEADLINE_EXCEEDED;
         boolean neverConnected =
                 failed.status().getCode() == Status.Code.CANCELLED && !failed.maybeSent();
-        if (failed.status() == LargeRequestLimiter.OTHERS_CAME_FIRST) {
-            attempts.wasCut();
-            if (!isAtWork(route, waitedNanos)) { // or those before it are long in coming
-                router.tryAnother(route);
+        if (failed.status() == LargeRequestLimiter.QUEUE_TIMEOUT) {
+            state.recordAttemptTimeout();
+            // the store is also not responding to earlier requests
+            if (!isResponsive(route, waitedNanos)) {
+                locator.switchReplica(route);
             }
         } else if (neverConnected
-                || (timedOut && wasPart && method.effect() != StoreMethod.Effect.CHANGE)) {
-            boolean isAtWork = timedOut && isAtWork(route, waitedNanos);
-            attempts.wasCut();
-            if (!isAtWork) {
-                hangs(route, attempts.deadline());
+                || (timedOut && canHedge && method.effect() != StoreMethod.Effect.CHANGE)) {
+            boolean isResponsive = timedOut && isResponsive(route, waitedNanos);
+            state.recordAttemptTimeout();
+            if (!isResponsive) {
+                onUnresponsive(route, state.deadline());
             }
-        } else if (!timedOut && isNoAnswer(meaning)) {
-            suspects.addFailing(route.storeId(), attempts.deadline().timeoutNanos());
+        } else if (!timedOut && isTransportFailure(classified)) {
+            health.markFailed(route.storeId(), state.deadline().timeoutNanos());
             channels.retryConnecting(route.address());
-            router.tryAnother(route);
-        } else if (timedOut && attempts.isOnlyOne()) {
-            router.tryAnother(route); // else all operations would ask a store that hangs, once each
+            locator.switchReplica(route);
+        } else if (timedOut && state.allowsOnlyOneAttempt()) {
+            locator.switchReplica(
+                    route); // otherwise every operation would try the unresponsive store
         }
-        return meaning instanceof RetryableException
-                ? new RetryableException(attempts.note(route, failed.happened()), 0, failed)
-                : meaning;
+        return classified instanceof RetryableException
+                ? new RetryableException(state.recordFailure(route, failed.describe()), 0, failed)
+                : classified;
     }
 
     /**
-     * What takes long, or comes behind much else, may wait on a store that is well and answers
-     * others meanwhile. Of late: just after the call was begun it may have come to a standstill.
+     * Returns whether the store is responding to other requests, in which case this one is only
+     * slow or queued. Only the second half of the wait counts, because the store may have stalled
+     * just after the call started.
      */
-    private boolean isAtWork(Route route, long waitedNanos) {
-        return channels.hasAnswered(route.address(), waitedNanos / 2);
+    private boolean isResponsive(Route route, long waitedNanos) {
+        return channels.hasReceivedWithin(route.address(), waitedNanos / 2);
     }
 
-    /** Else the store has looked at the request, and is well. */
-    private static boolean isNoAnswer(RuntimeException meaning) {
-        return meaning instanceof RetryableException || meaning instanceof OutcomeUnknownException;
+    /**
+     * Returns false if the store examined and rejected the request, which shows that it is healthy.
+     */
+    private static boolean isTransportFailure(RuntimeException classified) {
+        return classified instanceof RetryableException
+                || classified instanceof OutcomeUnknownException;
     }
 
-    private void hangs(Route route, Deadline deadline) {
-        suspects.addHanging(route.storeId(), deadline.timeoutNanos());
+    private void onUnresponsive(Route route, Deadline deadline) {
+        health.markUnresponsive(route.storeId(), deadline.timeoutNanos());
         channels.reconnect(route.address());
-        router.tryAnother(route);
+        locator.switchReplica(route);
     }
 
-    /** A region error: the request had no effect. Learns from it, and says what to do. */
-    private RuntimeException heed(Route route, RegionError error, RetryState attempts) {
+    /**
+     * Updates the routes after a region error and returns the attempt's failure. The request had no
+     * effect.
+     */
+    private RuntimeException handleRegionError(Route route, RegionError error, RetryState state) {
         return switch (error.getKindCase()) {
             case NOT_LEADER -> {
                 long leader = error.getNotLeader().getLeader().getStoreId();
-                boolean go = !route.isStaleRead() && router.leaderIs(route, leader);
-                String what =
+                boolean retryImmediately =
+                        !route.isStaleRead() && locator.onNotLeader(route, leader);
+                String description =
                         leader == 0
-                                ? " and knows of no leader"
-                                : ", store " + Long.toUnsignedString(leader) + " does";
-                yield again(route, "does not lead region " + region(route) + what, go, attempts);
+                                ? " (leader unknown)"
+                                : " (the leader is store " + Long.toUnsignedString(leader) + ")";
+                yield retryable(
+                        route,
+                        "is not the leader of region " + region(route) + description,
+                        retryImmediately,
+                        state);
             }
             case EPOCH_NOT_MATCH -> {
-                boolean go =
-                        router.regionsAre(route, error.getEpochNotMatch().getCurrentRegionsList());
-                yield again(
+                boolean retryImmediately =
+                        locator.onEpochNotMatch(
+                                route, error.getEpochNotMatch().getCurrentRegionsList());
+                yield retryable(
                         route,
-                        "knows region " + region(route) + " under another epoch",
-                        go,
-                        attempts);
+                        "has a different epoch for region " + region(route),
+                        retryImmediately,
+                        state);
             }
             case REGION_NOT_FOUND ->
-                    notThere(route, "does not hold region " + region(route), attempts);
+                    onRegionMissing(route, "has no replica of region " + region(route), state);
             case KEY_NOT_IN_REGION -> {
-                router.forget(route);
-                yield again(
-                        route, "says the key is not in region " + region(route), false, attempts);
+                locator.invalidate(route);
+                yield retryable(
+                        route,
+                        "reports that the key is not in region " + region(route),
+                        false,
+                        state);
             }
             case SERVER_IS_BUSY ->
                     new RetryableException(
-                            attempts.note(route, "is busy"),
+                            state.recordFailure(route, "is busy"),
                             TimeUnit.MILLISECONDS.toNanos(error.getServerIsBusy().getBackoffMs()),
                             null);
-            // Not repeated: a full disk does not empty within a timeout, and the caller can act.
+            // Not retried: a full disk is unlikely to recover within the timeout, and the caller
+            // can react.
             case STORE_NOT_WRITABLE ->
                     new RequestRejectedException(
                             route.store()
-                                    + " refuses writes: "
+                                    + " rejects writes: "
                                     + error.getStoreNotWritable().getReason());
             case CLUSTER_MISMATCH ->
-                    notThere(
+                    onRegionMissing(
                             route,
                             "belongs to cluster "
                                     + Long.toUnsignedString(
                                             error.getClusterMismatch().getClusterId())
-                                    + ": this client works with cluster "
+                                    + ", but this client is bound to cluster "
                                     + Long.toUnsignedString(route.context().getClusterId()),
-                            attempts);
+                            state);
             case SESSION_EXPIRED ->
-                    attempts.forgotten(
+                    state.onSessionExpired(
                             new SessionExpiredException(
-                                    attempts.note(
+                                    state.recordFailure(
                                             route,
-                                            "says that region "
-                                                    + region(route)
-                                                    + " has forgotten the number of the write"),
+                                            "reports that the session of the write has expired in region "
+                                                    + region(route)),
                                     error.getSessionExpired().getMinSessionStartMs()));
-            case KIND_NOT_SET -> { // of a newer server
-                router.forget(route);
-                yield again(
-                        route, "refused for a reason this client does not know", false, attempts);
+            case KIND_NOT_SET -> { // an error type from a newer server
+                locator.invalidate(route);
+                yield retryable(
+                        route,
+                        "returned a region error that this client does not recognize",
+                        false,
+                        state);
             }
         };
     }
 
-    /** Whoever still names the store as the region's leader is to be doubted. */
-    private RetryableException notThere(Route route, String what, RetryState attempts) {
-        suspects.addLacking(route.storeId(), route.regionId(), attempts.deadline().timeoutNanos());
-        router.tryAnother(route);
-        return again(route, what, false, attempts);
+    /** Avoids the store for this region, even if other servers still report it as the leader. */
+    private RetryableException onRegionMissing(Route route, String description, RetryState state) {
+        health.markRegionMissing(
+                route.storeId(), route.regionId(), state.deadline().timeoutNanos());
+        locator.switchReplica(route);
+        return retryable(route, description, false, state);
     }
 
-    private static RetryableException again(
-            Route route, String what, boolean atOnce, RetryState attempts) {
-        String message = attempts.note(route, what);
-        return atOnce
+    private static RetryableException retryable(
+            Route route, String description, boolean immediately, RetryState state) {
+        String message = state.recordFailure(route, description);
+        return immediately
                 ? RetryableException.withoutBackoff(message)
                 : new RetryableException(message);
     }

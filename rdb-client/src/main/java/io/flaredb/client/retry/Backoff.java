@@ -3,28 +3,33 @@ package io.flaredb.client.retry;
 import java.util.concurrent.ThreadLocalRandom;
 
 /**
- * Pauses between the attempts of one operation: each about twice the one before, up to a bound,
- * with jitter so that those who failed together do not come back together.
+ * Exponential backoff with jitter, which keeps operations that failed together from retrying
+ * together.
  *
- * <p>Not thread-safe: belongs to one operation, whose attempts follow each other.
+ * <p>Not thread-safe. An instance belongs to one operation, whose attempts start sequentially.
  */
 public final class Backoff {
     private final long maxNanos;
     private long nextNanos;
 
     /**
-     * @param firstNanos longest first pause
-     * @param maxNanos longest pause of all
+     * Creates a backoff.
+     *
+     * @param initialNanos the upper bound of the first delay
+     * @param maxNanos the upper bound of all delays
      */
-    public Backoff(long firstNanos, long maxNanos) {
-        this.nextNanos = firstNanos;
+    public Backoff(long initialNanos, long maxNanos) {
+        this.nextNanos = initialNanos;
         this.maxNanos = maxNanos;
     }
 
-    /** The next pause: at least half of what it may be. */
-    public long nextPauseNanos() {
-        long most = nextNanos;
-        nextNanos = Math.min(maxNanos, most * 2);
-        return most / 2 + ThreadLocalRandom.current().nextLong(most / 2 + 1);
+    /**
+     * Returns a random delay between half the current bound and the full bound, then doubles the
+     * bound.
+     */
+    public long nextDelayNanos() {
+        long bound = nextNanos;
+        nextNanos = Math.min(maxNanos, bound * 2);
+        return bound / 2 + ThreadLocalRandom.current().nextLong(bound / 2 + 1);
     }
 }

@@ -2,9 +2,9 @@ package io.flaredb.client.retry;
 
 import java.time.Duration;
 
-/** The moment at which an operation gives up. Immutable. */
+/** The time at which an operation times out. Immutable. */
 public final class Deadline {
-    private final long atNanos; // of System.nanoTime
+    private final long atNanos; // based on System.nanoTime
     private final Duration timeout;
 
     private Deadline(long atNanos, Duration timeout) {
@@ -12,12 +12,12 @@ public final class Deadline {
         this.timeout = timeout;
     }
 
-    /** A deadline that lies {@code timeout} ahead of now. */
+    /** Returns a deadline that expires {@code timeout} from now. */
     public static Deadline after(Duration timeout) {
         return new Deadline(System.nanoTime() + timeout.toNanos(), timeout);
     }
 
-    /** How long it is until then; 0 or less: it is over. */
+    /** Returns the remaining time, which is zero or negative once the deadline has expired. */
     public long remainingNanos() {
         return atNanos - System.nanoTime();
     }
@@ -26,24 +26,24 @@ public final class Deadline {
         return remainingNanos() <= 0;
     }
 
-    /** The same time once more, from now on. */
+    /** Returns a new deadline with the same timeout, starting now. */
     public Deadline renewed() {
         return after(timeout);
     }
 
-    /** The time there was in all. */
+    /** Returns the total timeout. */
     public long timeoutNanos() {
         return timeout.toNanos();
     }
 
-    /** The time there was in all, for a message: "5 s" or "250 ms". */
+    /** Formats the total timeout, such as "5 s" or "250 ms". */
     public String timeoutText() {
         long millis = timeout.toMillis();
         return millis % 1_000 == 0 ? millis / 1_000 + " s" : millis + " ms";
     }
 
-    /** What a message of failure ends with: " (gave up after 5 s)". */
-    public String gaveUp() {
+    /** Returns the suffix for timeout messages, such as " (gave up after 5 s)". */
+    public String timeoutSuffix() {
         return " (gave up after " + timeoutText() + ")";
     }
 }

@@ -11,18 +11,24 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** Makes attempts until one succeeds, one fails for good, or the deadline is over. Thread-safe. */
+/**
+ * Retries an operation until an attempt succeeds, an attempt fails permanently, or the deadline
+ * expires. Thread-safe.
+ */
 public final class RetryLoop implements AutoCloseable {
-    private static final long FIRST_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
-    private static final long MAX_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+    private static final long INITIAL_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
+    private static final long MAX_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
-    /** Two stores that take each other for the leader must not be asked in turn without a pause. */
-    private static final int MAX_HOPS = 3;
+    /** Limits retries without backoff, because two stores may redirect to each other. */
+    private static final int MAX_IMMEDIATE_RETRIES = 3;
 
-    /** An attempt that cannot be answered in time does harm: a write's fate is unknown then. */
-    private static final long SHORTEST_ATTEMPT_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+    /**
+     * No attempt starts with less time left than this or a tenth of the timeout, whichever is
+     * shorter. A write that times out would turn a definite failure into an unknown outcome.
+     */
+    private static final long MIN_ATTEMPT_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
-    private static final int ATTEMPT_PART = 10;
+    private static final int MIN_ATTEMPT_DIVISOR = 10;
 
     private final Timer timer;
     private volatile boolean closed;
@@ -31,71 +37,71 @@ public final class RetryLoop implements AutoCloseable {
         this.timer = timer;
     }
 
-    /** Pauses between attempts to reach a process that is away. */
+    /** Returns the backoff for retrying an unavailable server. */
     public static Backoff newBackoff() {
-        return new Backoff(FIRST_PAUSE_NANOS, MAX_PAUSE_NANOS);
+        return new Backoff(INITIAL_BACKOFF_NANOS, MAX_BACKOFF_NANOS);
     }
 
-    /** The operation, as its attempts see it. */
+    /** The interface through which an attempt interacts with its operation. */
     public interface AttemptContext {
         /**
-         * Lets the next attempt begin while the present one goes on, which may succeed yet. To be
-         * called once at most, and not after that one has ended; should it fail, it must do so with
-         * {@link #OVERTAKEN}.
+         * Starts a hedged attempt while the current attempt remains in flight and may still
+         * succeed. Call this at most once, before the current attempt completes. If that attempt
+         * then fails, it must fail with {@link #SUPERSEDED}.
          */
-        void goOn(RetryableException why);
+        void hedge(RetryableException reason);
 
-        /** Runs an action when the operation has ended; at once if it has. */
-        void whenOver(Runnable action);
+        /** Runs an action when the operation completes, or immediately if it already has. */
+        void whenComplete(Runnable action);
     }
 
-    /** Makes the outcome of an operation from that of its attempts, before anyone is told. */
+    /** Maps the final result or failure of an operation before its future completes. */
     @FunctionalInterface
     public interface ResultMapper<A, R extends @Nullable Object> {
-        /** What the operation succeeds with. */
-        @Nullable R onSuccess(A answer);
+        /** Returns the result of the operation. */
+        @Nullable R onSuccess(A value);
 
-        /** What the operation fails with. */
+        /** Returns the failure of the operation. */
         default Throwable onFailure(Throwable cause) {
             return cause;
         }
     }
 
-    /** The failure of an attempt that is not the last any more. */
-    @SuppressWarnings("StaticAssignmentOfThrowable") // a signal that no caller sees
-    public static final RetryableException OVERTAKEN =
-            new RetryableException("the next attempt has begun");
+    /** The failure of an attempt that a hedged attempt has superseded. */
+    @SuppressWarnings("StaticAssignmentOfThrowable") // an internal signal that callers never see
+    public static final RetryableException SUPERSEDED =
+            new RetryableException("superseded by a hedged attempt");
 
     /**
-     * Makes attempts until one ends the operation, or the deadline does.
+     * Runs attempts until the operation completes or the deadline expires.
      *
-     * @param attempt fails with a {@link RetryableException} where it may be repeated
+     * @param attempt fails with a {@link RetryableException} if it may be retried
      */
     public <A> CompletableFuture<A> run(Deadline deadline, Supplier<CompletableFuture<A>> attempt) {
-        return run(deadline, turn -> attempt.get());
+        return run(deadline, context -> attempt.get());
     }
 
-    /** The same for attempts that may overlap: the first answer counts. */
+    /** Runs attempts that may overlap. The first successful attempt determines the result. */
     public <A> CompletableFuture<A> run(
             Deadline deadline, Function<AttemptContext, CompletableFuture<A>> attempt) {
-        return run(deadline, attempt, answer -> answer);
+        return run(deadline, attempt, value -> value);
     }
 
     /**
-     * The same for who has something to do at the end.
+     * Runs attempts that may overlap, and maps the final result or failure.
      *
-     * @param ending one of its methods is called, once
+     * @param mapper receives exactly one call
      */
     public <A, R extends @Nullable Object> CompletableFuture<R> run(
             Deadline deadline,
             Function<AttemptContext, CompletableFuture<A>> attempt,
-            ResultMapper<A, R> ending) {
-        Operation<A, R> operation = new Operation<>(deadline, attempt, ending);
-        operation.tryOnce();
+            ResultMapper<A, R> mapper) {
+        Operation<A, R> operation = new Operation<>(deadline, attempt, mapper);
+        operation.startAttempt();
         return operation.result;
     }
 
-    /** From now on nothing is tried again. */
+    /** Stops all further retries. */
     @Override
     public void close() {
         closed = true;
@@ -105,142 +111,155 @@ public final class RetryLoop implements AutoCloseable {
         return closed;
     }
 
-    /** One operation. Attempts begin one after the other, so fields need no lock. */
+    /**
+     * The state of one operation. Attempts start sequentially, so the plain fields need no lock.
+     */
     private final class Operation<A, R extends @Nullable Object> implements AttemptContext {
         private final CompletableFuture<R> result = new CompletableFuture<>();
-        private final AtomicBoolean over = new AtomicBoolean(); // two attempts may end it at a time
+        // overlapping attempts can complete concurrently
+        private final AtomicBoolean completed = new AtomicBoolean();
         private final Backoff backoff = newBackoff();
         private final Deadline deadline;
         private final Function<AttemptContext, CompletableFuture<A>> attempt;
-        private final ResultMapper<A, R> ending;
-        private int hops; // attempts made at once since the last pause
-        private final AtomicInteger overtaken = new AtomicInteger(); // attempts that go on
-        private volatile @Nullable Throwable end; // if no attempt that goes on succeeds
-        private @Nullable RetryableException before; // why the attempt before the last one failed
+        private final ResultMapper<A, R> mapper;
+        private int immediateRetries; // immediate retries since the last backoff
+        // superseded attempts still in flight
+        private final AtomicInteger superseded = new AtomicInteger();
+        private volatile @Nullable Throwable
+                finalFailure; // reported unless a superseded attempt succeeds
+        private @Nullable RetryableException previousFailure; // the failure of the previous attempt
 
         Operation(
                 Deadline deadline,
                 Function<AttemptContext, CompletableFuture<A>> attempt,
-                ResultMapper<A, R> ending) {
+                ResultMapper<A, R> mapper) {
             this.deadline = deadline;
             this.attempt = attempt;
-            this.ending = ending;
+            this.mapper = mapper;
         }
 
-        void tryOnce() {
-            if (!over.get()) { // else one that was overtaken has been answered meanwhile
-                Futures.started(() -> attempt.apply(this)).whenComplete(this::ended);
+        void startAttempt() {
+            if (!completed.get()) { // a superseded attempt may have succeeded in the meantime
+                Futures.started(() -> attempt.apply(this)).whenComplete(this::onAttemptComplete);
             }
         }
 
-        /** Closing ends pauses early, and a process that stood still ends them late. */
-        private void pauseOver(RetryableException why) {
+        /**
+         * Checks the state again, because closing ends a backoff early and a process pause extends
+         * it.
+         */
+        private void resumeAfterBackoff(RetryableException reason) {
             if (closed) {
                 fail(clientClosed());
-            } else if (isTimeFor(0)) {
-                tryOnce();
+            } else if (hasTimeAfter(0)) {
+                startAttempt();
             } else {
-                giveUp(why);
+                giveUp(reason);
             }
         }
 
         @Override
-        public void goOn(RetryableException why) {
-            overtaken.incrementAndGet();
-            again(why);
+        public void hedge(RetryableException reason) {
+            superseded.incrementAndGet();
+            retry(reason);
         }
 
         @Override
-        public void whenOver(Runnable action) {
-            result.whenComplete((answer, error) -> action.run());
+        public void whenComplete(Runnable action) {
+            result.whenComplete((value, error) -> action.run());
         }
 
-        private void ended(A answer, @Nullable Throwable error) {
+        private void onAttemptComplete(A value, @Nullable Throwable error) {
             if (error == null) {
-                succeed(answer);
+                succeed(value);
                 return;
             }
             Throwable cause = Futures.unwrap(error);
-            if (cause == OVERTAKEN) {
-                boolean wasLast = overtaken.decrementAndGet() == 0;
-                Throwable end = this.end;
-                if (wasLast && end != null) {
-                    fail(end);
+            if (cause == SUPERSEDED) {
+                boolean wasLast = superseded.decrementAndGet() == 0;
+                Throwable finalFailure = this.finalFailure;
+                if (wasLast && finalFailure != null) {
+                    fail(finalFailure);
                 }
             } else if (cause instanceof RetryableException failed) {
-                again(failed);
+                retry(failed);
             } else {
-                failUnlessAnswered(cause);
+                failAfterInFlightAttempts(cause);
             }
         }
 
-        /** No attempt follows, but one that was overtaken may succeed until the deadline. */
-        private void failUnlessAnswered(Throwable end) {
-            this.end = end;
-            if (overtaken.get() == 0) {
-                fail(end);
+        /** Stops retrying, but lets superseded attempts succeed until the deadline. */
+        private void failAfterInFlightAttempts(Throwable finalFailure) {
+            this.finalFailure = finalFailure;
+            if (superseded.get() == 0) {
+                fail(finalFailure);
             } else {
-                timer.after(Math.max(0, deadline.remainingNanos()), () -> fail(end));
+                timer.after(Math.max(0, deadline.remainingNanos()), () -> fail(finalFailure));
             }
         }
 
-        private void succeed(A answer) {
-            if (over.compareAndSet(false, true)) {
+        private void succeed(A value) {
+            if (completed.compareAndSet(false, true)) {
                 try {
-                    result.complete(ending.onSuccess(answer));
-                } catch (RuntimeException | Error e) { // else whoever waits would do so for ever
+                    result.complete(mapper.onSuccess(value));
+                } catch (RuntimeException | Error e) { // otherwise the caller would wait forever
                     result.completeExceptionally(e);
                 }
             }
         }
 
         private void fail(Throwable cause) {
-            if (over.compareAndSet(false, true)) {
+            if (completed.compareAndSet(false, true)) {
                 try {
-                    result.completeExceptionally(ending.onFailure(cause));
+                    result.completeExceptionally(mapper.onFailure(cause));
                 } catch (RuntimeException | Error e) {
                     result.completeExceptionally(e);
                 }
             }
         }
 
-        /** Whether another attempt after this pause makes sense. */
-        private boolean isTimeFor(long pauseNanos) {
+        /** Returns whether enough time remains for another attempt after this delay. */
+        private boolean hasTimeAfter(long delayNanos) {
             long attemptNanos =
-                    Math.min(SHORTEST_ATTEMPT_NANOS, deadline.timeoutNanos() / ATTEMPT_PART);
-            return pauseNanos + attemptNanos < deadline.remainingNanos();
+                    Math.min(MIN_ATTEMPT_NANOS, deadline.timeoutNanos() / MIN_ATTEMPT_DIVISOR);
+            return delayNanos + attemptNanos < deadline.remainingNanos();
         }
 
-        private void again(RetryableException failed) {
+        private void retry(RetryableException failed) {
             if (closed) {
                 fail(clientClosed());
                 return;
             }
-            if (failed.isAtOnce() && hops < MAX_HOPS && isTimeFor(0)) {
-                hops++;
-                before = failed;
-                tryOnce();
+            if (failed.skipsBackoff()
+                    && immediateRetries < MAX_IMMEDIATE_RETRIES
+                    && hasTimeAfter(0)) {
+                immediateRetries++;
+                previousFailure = failed;
+                startAttempt();
                 return;
             }
-            // Added, so that those who are told the same pause do not come back together.
-            long pauseNanos = failed.pauseNanos() + backoff.nextPauseNanos();
-            if (!isTimeFor(pauseNanos)) {
-                // An attempt that the deadline cut off knows less than the one before it.
-                giveUp(deadline.isExpired() && before != null ? before : failed);
+            // The backoff adds jitter for clients that were given the same minimum delay.
+            long delayNanos = failed.minDelayNanos() + backoff.nextDelayNanos();
+            if (!hasTimeAfter(delayNanos)) {
+                // The previous failure is more informative than an attempt that the deadline
+                // interrupted.
+                giveUp(deadline.isExpired() && previousFailure != null ? previousFailure : failed);
             } else {
-                hops = 0;
-                before = failed;
-                timer.after(pauseNanos, () -> pauseOver(failed));
+                immediateRetries = 0;
+                previousFailure = failed;
+                timer.after(delayNanos, () -> resumeAfterBackoff(failed));
             }
         }
 
-        private void giveUp(RetryableException why) {
-            failUnlessAnswered(new UnavailableException(why.getMessage() + deadline.gaveUp(), why));
+        private void giveUp(RetryableException reason) {
+            failAfterInFlightAttempts(
+                    new UnavailableException(
+                            reason.getMessage() + deadline.timeoutSuffix(), reason));
         }
     }
 
-    /** What an operation fails with that closing has cut short and that had no effect. */
+    /** Returns the failure of an operation that had no effect when the client was closed. */
     public static UnavailableException clientClosed() {
-        return new UnavailableException("the client was closed before an answer came");
+        return new UnavailableException("the client was closed before a response arrived");
     }
 }

@@ -3,46 +3,47 @@ package io.flaredb.client.retry;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An attempt failed and surely had no effect: it may be made again. Never reaches the caller of the
- * API: the retry loop either tries again or turns it into an {@link
- * io.flaredb.client.UnavailableException}.
+ * Signals that an attempt failed and may be retried. Applications never receive it directly: {@link
+ * RetryLoop} either retries or converts it into an {@link io.flaredb.client.UnavailableException}.
  */
 public final class RetryableException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
-    private final long pauseNanos;
+    private final long minDelayNanos;
     private final boolean withoutBackoff;
 
     public RetryableException(String message) {
         this(message, 0, null);
     }
 
-    /**
-     * @param pauseNanos how long to wait at least
-     */
-    public RetryableException(String message, long pauseNanos, @Nullable Throwable cause) {
-        this(message, pauseNanos, false, cause);
+    /** Creates an exception that requests a minimum delay before the next attempt. */
+    public RetryableException(String message, long minDelayNanos, @Nullable Throwable cause) {
+        this(message, minDelayNanos, false, cause);
     }
 
     private RetryableException(
-            String message, long pauseNanos, boolean atOnce, @Nullable Throwable cause) {
-        super(message, cause, false, false); // no stack trace: thrown by the thousand under load
-        this.pauseNanos = pauseNanos;
-        this.withoutBackoff = atOnce;
+            String message, long minDelayNanos, boolean withoutBackoff, @Nullable Throwable cause) {
+        // no stack trace, because it is thrown frequently under load
+        super(message, cause, false, false);
+        this.minDelayNanos = minDelayNanos;
+        this.withoutBackoff = withoutBackoff;
     }
 
-    /** It is known now what to do better: no pause is needed, unless this happens in a row. */
+    /**
+     * Returns an exception that requests an immediate retry, for example after a redirect. The
+     * retry loop still backs off after several consecutive immediate retries.
+     */
     public static RetryableException withoutBackoff(String message) {
         return new RetryableException(message, 0, true, null);
     }
 
-    /** Whether the next attempt should be made without a pause. */
-    public boolean isAtOnce() {
+    /** Returns whether the next attempt should start without backoff. */
+    public boolean skipsBackoff() {
         return withoutBackoff;
     }
 
-    /** How long to wait at least. */
-    public long pauseNanos() {
-        return pauseNanos;
+    /** Returns the minimum delay before the next attempt. */
+    public long minDelayNanos() {
+        return minDelayNanos;
     }
 }

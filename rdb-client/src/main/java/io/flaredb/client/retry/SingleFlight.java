@@ -11,73 +11,76 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * At most one of something under way at a time; who comes meanwhile shares it. They are told in the
- * order in which they came, so that what they do next keeps it. Thread-safe.
+ * Coalesces concurrent calls so that at most one is in flight and all callers share its result.
+ * Callers are completed in arrival order, which preserves the order of their next requests.
+ * Thread-safe.
  */
 public final class SingleFlight<T> {
-    /** Who waits for the one under way; null: none is. */
+    /** The callers that wait for the in-flight call, or null if there is none. */
     @GuardedBy("this")
     private @Nullable List<CompletableFuture<T>> waiting;
 
-    /** Joins the one under way, or starts one. */
+    /** Joins the in-flight call, or starts a new one. */
     public CompletableFuture<T> join(Supplier<CompletableFuture<T>> start) {
-        CompletableFuture<T> mine = new CompletableFuture<>();
-        if (isFirst(mine)) {
+        CompletableFuture<T> result = new CompletableFuture<>();
+        if (addWaiter(result)) {
             start(start);
         }
-        return mine;
+        return result;
     }
 
     /**
-     * As {@link #join(Supplier)}, for who may have less time than the one who has started it.
+     * Like {@link #join(Supplier)}, for a caller whose deadline may be earlier than that of the
+     * in-flight call.
      *
-     * @param deadline until which to wait for another's; one's own must keep it by itself
-     * @param peer who is asked, for the message
-     * @return fails with a {@link RetryableException} at the deadline
+     * @param deadline limits the wait for another caller's call. A call that this caller starts
+     *     must enforce the deadline itself.
+     * @param peer the server's name for the error message
+     * @return a future that fails with a {@link RetryableException} at the deadline
      */
     public CompletableFuture<T> join(
             Supplier<CompletableFuture<T>> start, Deadline deadline, String peer) {
-        CompletableFuture<T> mine = new CompletableFuture<>();
-        if (isFirst(mine)) {
+        CompletableFuture<T> result = new CompletableFuture<>();
+        if (addWaiter(result)) {
             start(start);
-            return mine;
+            return result;
         }
-        return mine.orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
+        return result.orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
                 .exceptionallyCompose(failure ->
                         CompletableFuture.failedFuture(
                                 failure instanceof TimeoutException
                                         ? new RetryableException(
-                                                peer + " has not answered", 0, failure)
+                                                peer + " has not responded", 0, failure)
                                         : failure));
     }
 
-    private synchronized boolean isFirst(CompletableFuture<T> mine) {
+    private synchronized boolean addWaiter(CompletableFuture<T> result) {
         List<CompletableFuture<T>> others = waiting;
         if (others != null) {
-            others.add(mine);
+            others.add(result);
             return false;
         }
-        waiting = new ArrayList<>(List.of(mine));
+        waiting = new ArrayList<>(List.of(result));
         return true;
     }
 
     private void start(Supplier<CompletableFuture<T>> start) {
         Futures.started(start)
-                .whenComplete((answer, error) -> {
-                    for (CompletableFuture<T> each : ended()) {
+                .whenComplete((value, error) -> {
+                    for (CompletableFuture<T> waiter : takeWaiters()) {
                         if (error == null) {
-                            each.complete(answer);
+                            waiter.complete(value);
                         } else {
-                            each.completeExceptionally(Futures.unwrap(error));
+                            waiter.completeExceptionally(Futures.unwrap(error));
                         }
                     }
                 });
     }
 
-    /** From here on the next one may be started, also by those who are told of this one's end. */
-    private synchronized List<CompletableFuture<T>> ended() {
-        List<CompletableFuture<T>> told = waiting;
+    /** Removes the waiters before they are completed, so that they can start the next call. */
+    private synchronized List<CompletableFuture<T>> takeWaiters() {
+        List<CompletableFuture<T>> waiters = waiting;
         waiting = null;
-        return told == null ? List.of() : told;
+        return waiters == null ? List.of() : waiters;
     }
 }

@@ -10,9 +10,9 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The routes known so far; their ranges never overlap.
+ * Caches routes by key range. The ranges never overlap.
  *
- * <p>Thread-safe: reading takes no lock, changing copies the map, which is seldom.
+ * <p>Thread-safe. Reads take no lock; updates are rare and copy the map.
  */
 final class RegionCache {
     private volatile NavigableMap<Bytes, Route> byStartKey = Collections.emptyNavigableMap();
@@ -21,13 +21,13 @@ final class RegionCache {
         return byStartKey.isEmpty();
     }
 
-    /** The route of the region that holds {@code key}; null: not known. */
+    /** Returns the route of the region that contains a key, or null if it is not cached. */
     @Nullable Route find(Bytes key) {
-        Map.Entry<Bytes, Route> below = byStartKey.floorEntry(key);
-        return below != null && below.getValue().range().contains(key) ? below.getValue() : null;
+        Map.Entry<Bytes, Route> floor = byStartKey.floorEntry(key);
+        return floor != null && floor.getValue().range().contains(key) ? floor.getValue() : null;
     }
 
-    /** The route of a region; null: not known. */
+    /** Returns the route of a region, or null if it is not cached. */
     @Nullable Route ofRegion(long regionId) {
         for (Route route : byStartKey.values()) {
             if (route.regionId() == regionId) {
@@ -37,15 +37,12 @@ final class RegionCache {
         return null;
     }
 
-    /**
-     * Takes a route in, in place of all routes that share keys with it, unless one of them is
-     * newer.
-     */
+    /** Adds a route and evicts all routes that overlap it. Does nothing if one of them is newer. */
     void put(Route route) {
         putAll(List.of(route));
     }
 
-    /** {@link #put} of many. */
+    /** Calls {@link #put} for each route, copying the map only once. */
     synchronized void putAll(List<Route> routes) {
         TreeMap<Bytes, Route> changed = new TreeMap<>(byStartKey);
         for (Route route : routes) {
@@ -57,16 +54,16 @@ final class RegionCache {
     private static void put(NavigableMap<Bytes, Route> routes, Route route) {
         Bytes start = route.range().startInclusive();
         List<Bytes> replaced = new ArrayList<>();
-        Map.Entry<Bytes, Route> known = routes.floorEntry(start);
-        if (known == null || !overlap(known.getValue(), route)) {
-            known = routes.higherEntry(start);
+        Map.Entry<Bytes, Route> cached = routes.floorEntry(start);
+        if (cached == null || !overlap(cached.getValue(), route)) {
+            cached = routes.higherEntry(start);
         }
-        while (known != null && overlap(known.getValue(), route)) {
-            if (known.getValue().isNewerThan(route)) {
+        while (cached != null && overlap(cached.getValue(), route)) {
+            if (cached.getValue().isNewerThan(route)) {
                 return;
             }
-            replaced.add(known.getKey());
-            known = routes.higherEntry(known.getKey());
+            replaced.add(cached.getKey());
+            cached = routes.higherEntry(cached.getKey());
         }
         replaced.forEach(routes::remove);
         routes.put(start, route);
@@ -76,23 +73,28 @@ final class RegionCache {
         return !one.range().intersect(other.range()).isEmpty();
     }
 
-    /** Puts a route in place of another to the same store, if that one is still in use. */
-    synchronized void replace(Route route, Route by) {
-        Route known = byStartKey.get(route.range().startInclusive());
-        if (known != null
-                && known.isSameAs(route)
-                && known.storeId() == route.storeId()
-                && known.storeId() != by.storeId()) {
+    /**
+     * Redirects a region to the replacement's store, if the cached route still has the same epoch
+     * and store as {@code route}.
+     */
+    synchronized void replace(Route route, Route replacement) {
+        Route cached = byStartKey.get(route.range().startInclusive());
+        if (cached != null
+                && cached.isSameAs(route)
+                && cached.storeId() == route.storeId()
+                && cached.storeId() != replacement.storeId()) {
             TreeMap<Bytes, Route> changed = new TreeMap<>(byStartKey);
-            changed.put(known.range().startInclusive(), known.at(by.storeId(), by.address()));
+            changed.put(
+                    cached.range().startInclusive(),
+                    cached.at(replacement.storeId(), replacement.address()));
             byStartKey = changed;
         }
     }
 
-    /** Forgets a region's route, if it is still the one in use, whichever store it leads to. */
+    /** Evicts a region's route if its epoch is unchanged, regardless of its store. */
     synchronized void remove(Route route) {
-        Route known = byStartKey.get(route.range().startInclusive());
-        if (known != null && known.isSameAs(route)) {
+        Route cached = byStartKey.get(route.range().startInclusive());
+        if (cached != null && cached.isSameAs(route)) {
             TreeMap<Bytes, Route> changed = new TreeMap<>(byStartKey);
             changed.remove(route.range().startInclusive());
             byStartKey = changed;

@@ -28,95 +28,111 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Knows which store to ask about a key, and learns from what stores answer.
+ * Chooses the store for each request, and updates the cached routes from the stores' responses.
+ * Thread-safe.
  *
- * <p>A known route is used without the placement driver. If its store does not answer, or leads no
- * more and does not know who does, the next attempt goes to the region's next replica: one of them
- * leads sooner or later, or knows who does. The placement driver is asked meanwhile, in the
- * background, since regions and addresses may have changed too. Whoever it names as leader is not
- * believed while that store is a suspect, or was found not to lead in that term. Thread-safe.
+ * <p>A cached route is used without contacting the placement driver. If its store does not respond,
+ * or is not the leader and names no other leader, the next attempt goes to the next replica.
+ * Eventually a replica becomes the leader or redirects to it. Meanwhile the route is refreshed in
+ * the background, because regions and addresses may also have changed. The leader that the
+ * placement driver reports is ignored while its store is suspect, or if it is known not to be the
+ * leader in that term.
  */
 public final class RegionLocator {
-    /** Longest wait for one answer of the placement driver. */
-    private static final Duration LOOK_UP_TIMEOUT = Duration.ofSeconds(1);
+    /** The timeout for one request to the placement driver. */
+    private static final Duration LOOKUP_TIMEOUT = Duration.ofSeconds(1);
 
     private static final long REFRESH_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
 
     private final PlacementClient placement;
-    private final StoreHealth suspects;
-    private final StaleLeaderFilter namedLeaders = new StaleLeaderFilter();
-    private final RegionCache table = new RegionCache();
+    private final StoreHealth health;
+    private final StaleLeaderFilter leaderFilter = new StaleLeaderFilter();
+    private final RegionCache cache = new RegionCache();
     private final Map<Long, HostAndPort> stores = new ConcurrentHashMap<>();
 
-    /** By store, what is wrong with its address: it is from before such were refused. */
-    private final Map<Long, String> unreachable = new ConcurrentHashMap<>();
+    /**
+     * The parse error by store ID, for addresses that were registered before they were validated.
+     */
+    private final Map<Long, String> addressErrors = new ConcurrentHashMap<>();
 
-    private final AtomicInteger turns = new AtomicInteger();
+    private final AtomicInteger roundRobin = new AtomicInteger();
     private final AtomicLong refreshedNanos =
             new AtomicLong(System.nanoTime() - REFRESH_INTERVAL_NANOS);
 
-    // One look-up at a time, whatever its key: when a region moves, thousands of operations miss it
-    // together.
+    // One lookup at a time for all keys, because thousands of operations miss the cache together
+    // when a region moves.
     private final SingleFlight<Route> lookups = new SingleFlight<>();
 
-    private final AtomicBoolean learning = new AtomicBoolean(); // routes that nobody asked for
+    private final AtomicBoolean prefetching =
+            new AtomicBoolean(); // whether a prefetch is in flight
 
-    /** Why the placement driver turned the last look-up away for good; null: it did not. */
-    private volatile @Nullable RuntimeException refusal;
+    /** The permanent failure of the last lookup, or null if there was none. */
+    private volatile @Nullable RuntimeException lookupFailure;
 
-    public RegionLocator(PlacementClient placement, StoreHealth suspects) {
+    public RegionLocator(PlacementClient placement, StoreHealth health) {
         this.placement = placement;
-        this.suspects = suspects;
+        this.health = health;
     }
 
-    /** The route for a key that needs no look-up; null: there is none. */
-    public @Nullable Route known(Bytes key) {
-        Route route = table.find(key);
+    /** Returns the cached route for a key, or null if there is none. */
+    public @Nullable Route cachedRoute(Bytes key) {
+        Route route = cache.find(key);
         return route == null ? null : preferred(route);
     }
 
-    /** What {@link #find} gives at once; null: it has to look, or refuses. */
+    /**
+     * Returns the route that {@link #find} would return immediately, or null if it needs a lookup
+     * or would fail.
+     */
     public @Nullable Route findCached(Bytes key) {
-        Route route = known(key);
-        return route != null && whyNot(route) == null ? route : null;
+        Route route = cachedRoute(key);
+        return route != null && permanentFailure(route) == null ? route : null;
     }
 
-    /** The route for a key; one attempt, fails with a {@link RetryableException}. */
+    /**
+     * Makes one attempt to find the route for a key. Transient failures are {@link
+     * RetryableException}s.
+     */
     public CompletableFuture<Route> find(Bytes key, Deadline deadline) {
-        Route route = known(key);
-        return route == null ? lookUp(key, deadline) : usable(route);
+        Route route = cachedRoute(key);
+        return route == null ? lookUp(key, deadline) : checkUsable(route);
     }
 
-    /** The route of a region; one attempt, fails with a {@link RetryableException}. */
+    /**
+     * Makes one attempt to find the route of a region. Transient failures are {@link
+     * RetryableException}s.
+     */
     public CompletableFuture<Route> findRegion(long regionId, Deadline deadline) {
-        Route route = table.ofRegion(regionId);
+        Route route = cache.ofRegion(regionId);
         return route == null
-                ? placement.routeOfRegion(regionId, shortened(deadline)).thenApply(this::learn)
-                : usable(preferred(route));
+                ? placement
+                        .routeOfRegion(regionId, lookupDeadline(deadline))
+                        .thenApply(this::cacheRoute)
+                : checkUsable(preferred(route));
     }
 
-    /** A store that is to be asked for want of a better one is asked unless all is in vain. */
-    private CompletableFuture<Route> usable(Route route) {
-        RuntimeException why = whyNot(route);
-        return why != null
-                ? CompletableFuture.failedFuture(why)
+    /** Accepts even a route to a suspect store, unless the last lookup failed permanently. */
+    private CompletableFuture<Route> checkUsable(Route route) {
+        RuntimeException failure = permanentFailure(route);
+        return failure != null
+                ? CompletableFuture.failedFuture(failure)
                 : CompletableFuture.completedFuture(route);
     }
 
-    private @Nullable RuntimeException whyNot(Route route) {
-        RuntimeException why = refusal;
-        return why != null && isSuspect(route) ? why : null;
+    private @Nullable RuntimeException permanentFailure(Route route) {
+        RuntimeException failure = lookupFailure;
+        return failure != null && isSuspect(route) ? failure : null;
     }
 
-    /** The route to any replica of a region, each in its turn, for a stale read. */
+    /** Chooses a replica for a stale read in round-robin order, skipping suspect stores. */
     public Route anyReplica(Route route) {
         List<Peer> peers = route.region().getPeersList();
-        int turn = turns.getAndIncrement();
+        int offset = roundRobin.getAndIncrement();
         Route chosen = route;
         for (int i = 0; i < peers.size(); i++) {
-            Peer peer = peers.get(Math.floorMod(turn + i, peers.size()));
+            Peer peer = peers.get(Math.floorMod(offset + i, peers.size()));
             HostAndPort address = stores.get(peer.getStoreId());
-            if (address != null && !suspects.contains(peer.getStoreId(), route.regionId())) {
+            if (address != null && !health.isSuspect(peer.getStoreId(), route.regionId())) {
                 chosen = route.at(peer.getStoreId(), address);
                 break;
             }
@@ -124,16 +140,16 @@ public final class RegionLocator {
         return chosen.forStaleRead();
     }
 
-    /** One replica of a region, whether or not it leads; one attempt as before. */
+    /** Makes one attempt to find the route to a specific replica, which need not be the leader. */
     public CompletableFuture<Route> replica(Region region, long storeId, Deadline deadline) {
         HostAndPort address = stores.get(storeId);
         if (address != null) {
             return CompletableFuture.completedFuture(route(region, storeId, address));
         }
         return placement
-                .routeOfRegion(region.getId(), shortened(deadline))
-                .thenApply(answer -> {
-                    learnStores(answer);
+                .routeOfRegion(region.getId(), lookupDeadline(deadline))
+                .thenApply(response -> {
+                    cacheAddresses(response);
                     HostAndPort found = stores.get(storeId);
                     if (found == null) {
                         throw addressUnknown(storeId);
@@ -146,120 +162,127 @@ public final class RegionLocator {
         return lookups.join(
                         () ->
                                 placement
-                                        .route(key, shortened(deadline))
-                                        .thenCompose(answer -> learnWithOthers(answer, deadline))
-                                        .whenComplete(this::lookedUp),
+                                        .route(key, lookupDeadline(deadline))
+                                        .thenCompose(
+                                                response -> cacheAndPrefetch(response, deadline))
+                                        .whenComplete(this::onLookupComplete),
                         deadline,
                         placement.name())
                 .thenCompose(found ->
                         found.range().contains(key)
                                 ? CompletableFuture.completedFuture(found)
-                                : find(key, deadline)); // it was someone else's look-up
+                                : find(key, deadline)); // the shared lookup was for another region
     }
 
     /**
-     * With a route that was missing come others that may be: thousands of operations may wait for
-     * them. With the first of all those from the first key on, later those behind it, which nobody
-     * waits for here.
+     * Caches a route and prefetches further routes, which many operations may be about to need. The
+     * first lookup waits for a prefetch from the start of the key space. A later cache miss
+     * prefetches the following regions in the background.
      */
-    private CompletableFuture<Route> learnWithOthers(RegionRoute answer, Deadline deadline) {
-        boolean isFirst = table.isEmpty();
+    private CompletableFuture<Route> cacheAndPrefetch(RegionRoute response, Deadline deadline) {
+        boolean isFirst = cache.isEmpty();
         boolean wasMissing =
-                table.find(KvMessageMapper.toBytes(answer.getRegion().getStartKey())) == null;
-        Route found = learn(answer);
+                cache.find(KvMessageMapper.toBytes(response.getRegion().getStartKey())) == null;
+        Route found = cacheRoute(response);
         Bytes end = found.range().endExclusive();
-        boolean mayLackOthers =
+        boolean shouldPrefetch =
                 isFirst
                         ? !found.range().equals(KeyRange.ALL)
-                        : wasMissing && !end.isEmpty() && table.find(end) == null;
-        if (!mayLackOthers || !learning.compareAndSet(false, true)) {
+                        : wasMissing && !end.isEmpty() && cache.find(end) == null;
+        if (!shouldPrefetch || !prefetching.compareAndSet(false, true)) {
             return CompletableFuture.completedFuture(found);
         }
-        CompletableFuture<Route> learnt =
+        CompletableFuture<Route> prefetch =
                 placement
                         .routesFrom(
                                 isFirst ? Bytes.EMPTY : end,
-                                isFirst ? shortened(deadline) : Deadline.after(LOOK_UP_TIMEOUT))
+                                isFirst ? lookupDeadline(deadline) : Deadline.after(LOOKUP_TIMEOUT))
                         .handle((others, failure) -> {
-                            learning.set(false);
+                            prefetching.set(false);
                             if (failure == null) {
-                                table.putAll(others.stream().flatMap(this::routeIfKnown).toList());
+                                cache.putAll(others.stream().flatMap(this::routeIfKnown).toList());
                             }
                             return found;
                         });
-        return isFirst ? learnt : CompletableFuture.completedFuture(found);
+        return isFirst ? prefetch : CompletableFuture.completedFuture(found);
     }
 
-    private Stream<Route> routeIfKnown(RegionRoute answer) {
+    private Stream<Route> routeIfKnown(RegionRoute response) {
         try {
-            return Stream.of(route(answer));
-        } catch (RetryableException e) { // who needs it asks again, and is told
+            return Stream.of(route(response));
+        } catch (RetryableException e) {
+            // an operation that needs this route will look it up and get the error
             return Stream.empty();
         }
     }
 
-    private void lookedUp(@Nullable Route found, @Nullable Throwable error) {
+    private void onLookupComplete(@Nullable Route found, @Nullable Throwable error) {
         Throwable cause = error == null ? null : Futures.unwrap(error);
-        refusal =
-                cause instanceof RuntimeException refused && !(cause instanceof RetryableException)
-                        ? refused
+        lookupFailure =
+                cause instanceof RuntimeException permanent
+                                && !(cause instanceof RetryableException)
+                        ? permanent
                         : null;
     }
 
-    private static Deadline shortened(Deadline deadline) {
-        Duration left = Duration.ofNanos(Math.max(0, deadline.remainingNanos()));
-        return left.compareTo(LOOK_UP_TIMEOUT) < 0 ? deadline : Deadline.after(LOOK_UP_TIMEOUT);
+    private static Deadline lookupDeadline(Deadline deadline) {
+        Duration remaining = Duration.ofNanos(Math.max(0, deadline.remainingNanos()));
+        return remaining.compareTo(LOOKUP_TIMEOUT) < 0 ? deadline : Deadline.after(LOOKUP_TIMEOUT);
     }
 
-    /** Asks the placement driver anew, in the background. */
+    /** Reloads a route from the placement driver in the background. */
     public void refresh(Route route) {
         long now = System.nanoTime();
-        long before = refreshedNanos.get();
-        if (now - before < REFRESH_INTERVAL_NANOS || !refreshedNanos.compareAndSet(before, now)) {
-            return; // many operations fail together
+        long previous = refreshedNanos.get();
+        if (now - previous < REFRESH_INTERVAL_NANOS
+                || !refreshedNanos.compareAndSet(previous, now)) {
+            return; // rate-limited, because many operations fail together
         }
-        refusal = null; // of another time: it is asked again now
-        lookUp(route.range().startInclusive(), Deadline.after(LOOK_UP_TIMEOUT))
-                .exceptionally(notNow -> route);
+        lookupFailure = null; // the new lookup supersedes it
+        lookUp(route.range().startInclusive(), Deadline.after(LOOKUP_TIMEOUT))
+                .exceptionally(ignored -> route);
     }
 
-    private Route learn(RegionRoute answer) {
-        Route route = route(answer);
-        table.put(route);
+    private Route cacheRoute(RegionRoute response) {
+        Route route = route(response);
+        cache.put(route);
         return route;
     }
 
-    private Route route(RegionRoute answer) {
-        learnStores(answer);
-        Region region = answer.getRegion();
+    private Route route(RegionRoute response) {
+        cacheAddresses(response);
+        Region region = response.getRegion();
         if (region.getPeersCount() == 0) {
             throw new RetryableException(
                     "region " + Long.toUnsignedString(region.getId()) + " has no peers");
         }
-        long leader = leader(answer);
+        long leader = leader(response);
         HostAndPort address = stores.get(leader);
         return address != null
                 ? preferred(route(region, leader, address))
                 : firstPeer(region, leader);
     }
 
-    /** Whom to ask first: the named leader, unless there is a better idea. */
-    private long leader(RegionRoute answer) {
-        Region region = answer.getRegion();
-        long named = answer.hasLeader() ? answer.getLeader().getStoreId() : 0;
-        if (named != 0
-                && namedLeaders.isNews(region.getId(), named, answer.getTerm())
-                && !suspects.contains(named, region.getId())) {
-            return named;
+    /** Returns the store to try first: the reported leader, unless it is stale or suspect. */
+    private long leader(RegionRoute response) {
+        Region region = response.getRegion();
+        long reported = response.hasLeader() ? response.getLeader().getStoreId() : 0;
+        if (reported != 0
+                && leaderFilter.accept(region.getId(), reported, response.getTerm())
+                && !health.isSuspect(reported, region.getId())) {
+            return reported;
         }
-        Route before = table.ofRegion(region.getId());
-        if (before != null && before.isPeer(region) && !isSuspect(before)) {
-            return before.storeId();
+        Route previous = cache.ofRegion(region.getId());
+        if (previous != null && previous.isPeer(region) && !isSuspect(previous)) {
+            return previous.storeId();
         }
-        return named != 0 ? named : region.getPeers(0).getStoreId();
+        return reported != 0 ? reported : region.getPeers(0).getStoreId();
     }
 
-    /** A leader without an address may be about to start; another peer may know more. */
+    /**
+     * Falls back to another peer if the leader has no address, for example because it is still
+     * starting.
+     */
     private Route firstPeer(Region region, long leader) {
         for (Peer peer : region.getPeersList()) {
             HostAndPort address = stores.get(peer.getStoreId());
@@ -271,63 +294,68 @@ public final class RegionLocator {
     }
 
     private Route route(Region region, long storeId, HostAndPort address) {
-        return Route.of(placement.learntClusterId(), region, storeId, address);
+        return Route.of(placement.cachedClusterId(), region, storeId, address);
     }
 
     private RetryableException addressUnknown(long storeId) {
         String store = "store " + Long.toUnsignedString(storeId);
-        String wrong = unreachable.get(storeId);
+        String addressError = addressErrors.get(storeId);
         return new RetryableException(
-                wrong == null
+                addressError == null
                         ? "the address of " + store + " is not known to the " + placement.name()
-                        : placement.name() + " tells of " + store + ": " + wrong);
+                        : placement.name()
+                                + " returned an invalid address for "
+                                + store
+                                + ": "
+                                + addressError);
     }
 
-    private void learnStores(RegionRoute answer) {
-        for (Store store : answer.getStoresList()) {
+    private void cacheAddresses(RegionRoute response) {
+        for (Store store : response.getStoresList()) {
             if (store.getAddress().isEmpty()) {
-                // It serves in its own process only, or another serves at its address now.
+                // The store is embedded, or another store now uses its address.
                 stores.remove(store.getId());
-                unreachable.remove(store.getId());
+                addressErrors.remove(store.getId());
             } else {
-                learnStore(store.getId(), store.getAddress());
+                cacheAddress(store.getId(), store.getAddress());
             }
         }
     }
 
-    private void learnStore(long storeId, String address) {
+    private void cacheAddress(long storeId, String address) {
         try {
             stores.put(storeId, Addresses.parse(address));
-            unreachable.remove(storeId);
-        } catch (InvalidRequestException malformed) { // the other stores are as good as ever
+            addressErrors.remove(storeId);
+        } catch (InvalidRequestException malformed) { // the other stores remain usable
             stores.remove(storeId);
-            unreachable.put(storeId, malformed.getMessage());
+            addressErrors.put(storeId, malformed.getMessage());
         }
     }
 
     private boolean isSuspect(Route route) {
-        return suspects.contains(route.storeId(), route.regionId());
+        return health.isSuspect(route.storeId(), route.regionId());
     }
 
-    /** The route, or one to the next replica in the row that is no suspect. */
+    /** Returns the route or, if its store is suspect, the route to the next healthy replica. */
     private Route preferred(Route route) {
         return isSuspect(route) ? next(route, false) : route;
     }
 
     /**
-     * The route to the replica behind this one in the row.
+     * Returns the route to the next healthy replica in the peer list, or the same route if there is
+     * none.
      *
-     * @param orSuspect go there too if there is no other
+     * @param allowSuspect whether to fall back to a suspect replica
      */
-    private Route next(Route route, boolean orSuspect) {
+    private Route next(Route route, boolean allowSuspect) {
         List<Peer> peers = route.region().getPeersList();
-        int here = 0;
-        while (here < peers.size() && peers.get(here).getStoreId() != route.storeId()) {
-            here++;
+        int index = 0;
+        while (index < peers.size() && peers.get(index).getStoreId() != route.storeId()) {
+            index++;
         }
         @Nullable Route suspect = null;
         for (int i = 1; i <= peers.size(); i++) {
-            long storeId = peers.get((here + i) % peers.size()).getStoreId();
+            long storeId = peers.get((index + i) % peers.size()).getStoreId();
             HostAndPort address = stores.get(storeId);
             if (address != null && storeId != route.storeId()) {
                 Route other = route.at(storeId, address);
@@ -337,60 +365,60 @@ public final class RegionLocator {
                 suspect = suspect == null ? other : suspect;
             }
         }
-        return orSuspect && suspect != null ? suspect : route;
+        return allowSuspect && suspect != null ? suspect : route;
     }
 
-    /** The store did not answer, or cannot say who leads: the next one is to be asked. */
-    public void tryAnother(Route route) {
-        namedLeaders.foundWrong(route.regionId(), route.storeId());
-        table.replace(route, next(route, isSuspect(route)));
+    /** Moves to the next replica because the store did not respond or does not know the leader. */
+    public void switchReplica(Route route) {
+        leaderFilter.markStale(route.regionId(), route.storeId());
+        cache.replace(route, next(route, isSuspect(route)));
         refresh(route);
     }
 
-    /** The route is wrong. */
-    public void forget(Route route) {
-        table.remove(route);
+    /** Evicts an incorrect route. */
+    public void invalidate(Route route) {
+        cache.remove(route);
     }
 
     /**
-     * The store says that another one leads the region.
+     * Handles a NotLeader error.
      *
-     * @param storeId 0: it does not know which
-     * @return whether that one is to be asked now
+     * @param storeId the store of the reported leader, or 0 if it is unknown
+     * @return whether to retry at that store immediately
      */
-    public boolean leaderIs(Route route, long storeId) {
+    public boolean onNotLeader(Route route, long storeId) {
         HostAndPort address = stores.get(storeId); // null for 0
         if (address == null
                 || storeId == route.storeId()
-                || suspects.contains(storeId, route.regionId())) {
-            tryAnother(route);
+                || health.isSuspect(storeId, route.regionId())) {
+            switchReplica(route);
             return false;
         }
-        namedLeaders.foundWrong(route.regionId(), route.storeId());
-        table.replace(route, route.at(storeId, address));
+        leaderFilter.markStale(route.regionId(), route.storeId());
+        cache.replace(route, route.at(storeId, address));
         return true;
     }
 
     /**
-     * A store describes the regions it has instead.
+     * Handles an EpochNotMatch error by caching the store's current regions.
      *
-     * @return whether there is news in it
+     * @return whether they included newer metadata
      */
-    public boolean regionsAre(Route asked, List<Region> current) {
-        boolean news = false;
+    public boolean onEpochNotMatch(Route requested, List<Region> current) {
+        boolean updated = false;
         for (Region region : current) {
-            // It leads them, or says who does; unless any replica was asked.
-            Route before = asked.isStaleRead() ? table.ofRegion(region.getId()) : null;
-            Route to = before == null ? asked : before;
-            Route route = route(region, to.storeId(), to.address());
-            if (!asked.isNewerThan(route) && !asked.isSameAs(route)) {
-                table.put(route);
-                news = true;
+            // The store leads these regions or can redirect, unless it only served a stale read.
+            Route previous = requested.isStaleRead() ? cache.ofRegion(region.getId()) : null;
+            Route target = previous == null ? requested : previous;
+            Route route = route(region, target.storeId(), target.address());
+            if (!requested.isNewerThan(route) && !requested.isSameAs(route)) {
+                cache.put(route);
+                updated = true;
             }
         }
-        if (!news) {
-            refresh(asked);
+        if (!updated) {
+            refresh(requested);
         }
-        return news;
+        return updated;
     }
 }

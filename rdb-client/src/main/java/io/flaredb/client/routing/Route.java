@@ -9,10 +9,10 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 
 /**
- * A region and the store to ask about its keys.
+ * A region and the store to which its requests are sent.
  *
- * @param range of the region, as of its epoch
- * @param context what each request to the region carries
+ * @param range the region's key range at its epoch
+ * @param context the context that every request to the region carries
  */
 public record Route(
         Region region, KeyRange range, long storeId, HostAndPort address, RegionContext context)
@@ -33,12 +33,12 @@ public record Route(
         return region.getId();
     }
 
-    /** The same region asked at another store. */
+    /** Returns a route to the same region on another store. */
     Route at(long otherStoreId, HostAndPort otherAddress) {
         return new Route(region, range, otherStoreId, otherAddress, context);
     }
 
-    /** The same for a read that the store may answer from its replica as it is. */
+    /** Returns a copy that allows the store to serve a stale read from its replica. */
     Route forStaleRead() {
         return new Route(
                 region, range, storeId, address, context.toBuilder().setStaleRead(true).build());
@@ -48,17 +48,17 @@ public record Route(
         return context.getStaleRead();
     }
 
-    /** Whether the store holds a peer of a region. */
+    /** Returns whether this route's store has a peer of the given region. */
     boolean isPeer(Region of) {
         return of.getPeersList().stream().anyMatch(peer -> peer.getStoreId() == storeId);
     }
 
-    /** Whether both describe the same region at the same epoch. */
+    /** Returns whether both routes have the same region and epoch. */
     boolean isSameAs(Route other) {
         return regionId() == other.regionId() && region.getEpoch().equals(other.region.getEpoch());
     }
 
-    /** Whether this describes a later state of the key space than {@code other}. */
+    /** Returns whether this route has a newer epoch than {@code other}. */
     boolean isNewerThan(Route other) {
         RegionEpoch mine = region.getEpoch();
         RegionEpoch others = other.region.getEpoch();
@@ -70,7 +70,7 @@ public record Route(
                                 > 0);
     }
 
-    /** The store, for a message. */
+    /** Returns a description of the store for error messages. */
     public String store() {
         return "store " + Long.toUnsignedString(storeId) + " at " + address;
     }

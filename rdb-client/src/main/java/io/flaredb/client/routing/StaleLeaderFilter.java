@@ -4,40 +4,40 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * Whom the placement driver named as leaders. It learns of a new one by a heartbeat, so for a while
- * it goes on naming one that leads no more: who was found not to lead is not believed to again
- * before another term. Thread-safe.
+ * Filters out stale leaders that the placement driver reports. It learns about a new leader only
+ * from heartbeats, so it reports the old one for a while. A leader that is marked stale is ignored
+ * until the reported store or term changes. Thread-safe.
  */
 final class StaleLeaderFilter {
-    private record Named(long storeId, long term, boolean wrong) {}
+    private record ReportedLeader(long storeId, long term, boolean stale) {}
 
-    private final Map<Long, Named> byRegion = new ConcurrentHashMap<>();
+    private final Map<Long, ReportedLeader> byRegion = new ConcurrentHashMap<>();
 
     /**
-     * The placement driver names a leader.
+     * Records the leader that the placement driver reports.
      *
-     * @return false: that one was found wrong
+     * @return false if that leader is marked stale in this term
      */
-    boolean isNews(long regionId, long storeId, long term) {
-        Named named =
+    boolean accept(long regionId, long storeId, long term) {
+        ReportedLeader reported =
                 byRegion.compute(
                         regionId,
-                        (id, before) ->
-                                before != null
-                                                && before.storeId() == storeId
-                                                && before.term() == term
-                                        ? before
-                                        : new Named(storeId, term, false));
-        return !named.wrong();
+                        (id, previous) ->
+                                previous != null
+                                                && previous.storeId() == storeId
+                                                && previous.term() == term
+                                        ? previous
+                                        : new ReportedLeader(storeId, term, false));
+        return !reported.stale();
     }
 
-    /** The store does not answer, or does not lead the region. */
-    void foundWrong(long regionId, long storeId) {
+    /** Marks a store as stale because it did not respond or is not the region's leader. */
+    void markStale(long regionId, long storeId) {
         byRegion.computeIfPresent(
                 regionId,
-                (id, named) ->
-                        named.storeId() == storeId
-                                ? new Named(storeId, named.term(), true)
-                                : named);
+                (id, reported) ->
+                        reported.storeId() == storeId
+                                ? new ReportedLeader(storeId, reported.term(), true)
+                                : reported);
     }
 }

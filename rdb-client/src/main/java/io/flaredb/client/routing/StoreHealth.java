@@ -5,64 +5,70 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Stores that lately did not answer, and those that did not hold a region, as far as that region
- * goes. They are asked last, whoever names them as leader: followers and the placement driver
- * notice the death of a leader only after a while. A suspicion passes by itself, or with the
- * store's next answer: soon enough for the operation that met it to ask the store again, which may
- * have stalled for a moment only. Thread-safe.
+ * Tracks suspect stores: those that recently failed to respond, or lacked a replica of a specific
+ * region. Thread-safe.
+ *
+ * <p>A suspect store is tried last even if it is reported as the leader, because followers and the
+ * placement driver detect a failed leader with a delay. A suspicion ends with the store's next
+ * response or after a fraction of the timeout. The same operation can therefore retry a store that
+ * stalled only briefly.
  */
 public final class StoreHealth {
-    private static final long ALL_REGIONS = 0; // no region has this id
+    private static final long ALL_REGIONS = 0; // not a valid region ID
 
-    /** A store, asked about one region or any. */
+    /** A store that is suspect for one region or for all regions. */
     private record Suspect(long storeId, long regionId) {}
 
-    /** A store that is down refuses at once, so that trying it again costs little. */
-    private static final long REFUSED_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+    /** Short, because a stopped store refuses connections immediately and is cheap to retry. */
+    private static final long FAILED_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
-    private static final int REFUSED_PART = 8; // of the timeout, at most
+    private static final int FAILED_DIVISOR = 8; // at most this fraction of the timeout
 
-    /** One that hangs costs a wait each time. */
-    private static final long HANGING_NANOS = TimeUnit.SECONDS.toNanos(1);
+    /** Longer, because each attempt at an unresponsive store costs a per-attempt timeout. */
+    private static final long UNRESPONSIVE_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-    private static final int HANGING_PART = 4; // of the timeout, at most
+    private static final int UNRESPONSIVE_DIVISOR = 4; // at most this fraction of the timeout
 
-    private final Map<Suspect, Long> untilNanos = new ConcurrentHashMap<>(); // of System.nanoTime
+    // based on System.nanoTime
+    private final Map<Suspect, Long> untilNanos = new ConcurrentHashMap<>();
 
     /**
-     * A call to the store failed.
+     * Marks a store as suspect after a failed call.
      *
-     * @param timeoutNanos of the operation, in all
+     * @param timeoutNanos the operation's total timeout
      */
-    public void addFailing(long storeId, long timeoutNanos) {
-        add(storeId, ALL_REGIONS, Math.min(REFUSED_NANOS, timeoutNanos / REFUSED_PART));
+    public void markFailed(long storeId, long timeoutNanos) {
+        add(storeId, ALL_REGIONS, Math.min(FAILED_NANOS, timeoutNanos / FAILED_DIVISOR));
     }
 
     /**
-     * The store has not answered for too long.
+     * Marks a store as suspect after an attempt timed out.
      *
-     * @param timeoutNanos of the operation, in all
+     * @param timeoutNanos the operation's total timeout
      */
-    public void addHanging(long storeId, long timeoutNanos) {
-        add(storeId, ALL_REGIONS, Math.min(HANGING_NANOS, timeoutNanos / HANGING_PART));
+    public void markUnresponsive(long storeId, long timeoutNanos) {
+        add(
+                storeId,
+                ALL_REGIONS,
+                Math.min(UNRESPONSIVE_NANOS, timeoutNanos / UNRESPONSIVE_DIVISOR));
     }
 
     /**
-     * The store does not hold the region; this says nothing of others.
+     * Marks a store as suspect for one region, of which it has no replica.
      *
-     * @param timeoutNanos of the operation, in all
+     * @param timeoutNanos the operation's total timeout
      */
-    public void addLacking(long storeId, long regionId, long timeoutNanos) {
-        add(storeId, regionId, Math.min(REFUSED_NANOS, timeoutNanos / REFUSED_PART));
+    public void markRegionMissing(long storeId, long regionId, long timeoutNanos) {
+        add(storeId, regionId, Math.min(FAILED_NANOS, timeoutNanos / FAILED_DIVISOR));
     }
 
     private void add(long storeId, long regionId, long nanos) {
         long now = System.nanoTime();
-        untilNanos.values().removeIf(until -> until - now <= 0); // else they would add up
+        untilNanos.values().removeIf(until -> until - now <= 0); // keeps the map bounded
         untilNanos.merge(new Suspect(storeId, regionId), now + nanos, (a, b) -> a - b > 0 ? a : b);
     }
 
-    /** The store has answered a request about the region. */
+    /** Clears the suspicion after the store has responded to a request for the region. */
     public void clear(long storeId, long regionId) {
         if (!untilNanos.isEmpty()) {
             untilNanos.remove(new Suspect(storeId, ALL_REGIONS));
@@ -70,14 +76,14 @@ public final class StoreHealth {
         }
     }
 
-    /** Whether the store is to be asked about the region only for want of another. */
-    boolean contains(long storeId, long regionId) {
+    /** Returns whether the store should be tried last for the region. */
+    boolean isSuspect(long storeId, long regionId) {
         return !untilNanos.isEmpty()
-                && (contains(new Suspect(storeId, ALL_REGIONS))
-                        || contains(new Suspect(storeId, regionId)));
+                && (isSuspect(new Suspect(storeId, ALL_REGIONS))
+                        || isSuspect(new Suspect(storeId, regionId)));
     }
 
-    private boolean contains(Suspect suspect) {
+    private boolean isSuspect(Suspect suspect) {
         Long until = untilNanos.get(suspect);
         return until != null && until - System.nanoTime() > 0;
     }

@@ -4,30 +4,31 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.proto.kv.RequestId;
 
 /**
- * The numbers of one session's writes: which are taken, and the lowest one that is still in flight.
- * Thread-safe.
+ * Allocates the sequence numbers of one session and tracks the lowest one in flight. Thread-safe.
  *
- * <p>Invariant: {@code lowest <= } each sequence in flight {@code < next <= lowest + CAPACITY}. So
- * a region, which remembers the last {@value #WINDOW} sequences up to the highest it has seen,
- * remembers each that is in flight.
+ * <p>Invariant: {@code lowest <= sequence < next <= lowest + CAPACITY} for every in-flight
+ * sequence. A region retains the last {@value #WINDOW} sequences up to the highest that it has
+ * seen, so it can deduplicate every in-flight write.
  */
 public final class ClientSession {
-    /** Sequences that a region remembers of a session, see {@code RequestId}. */
+    /** The number of sequences per session that a region retains; see {@code RequestId}. */
     public static final int WINDOW = 8_192;
 
-    /** Some room is left, so that a slip of a few numbers on either side does no harm. */
+    /**
+     * Leaves a safety margin for small differences between the client's and the region's windows.
+     */
     static final int CAPACITY = WINDOW - 192;
 
     private final long clientId;
     private final long startMs;
-    private final long begunMs;
+    private final long createdMs;
 
     /**
-     * Sequences that are in flight no more, from {@link #lowest} on, a bit for each modulo the
-     * window. No {@code BitSet}: that searches all of itself whenever its last bit is cleared.
+     * A ring bitmap of the released sequences from {@link #lowest} upward. It is not a {@code
+     * BitSet}, which scans all its words whenever its highest bit is cleared.
      */
     @GuardedBy("this")
-    private final long[] done = new long[WINDOW / Long.SIZE];
+    private final long[] released = new long[WINDOW / Long.SIZE];
 
     @GuardedBy("this")
     private long lowest = 1;
@@ -36,40 +37,41 @@ public final class ClientSession {
     private long next = 1;
 
     /**
-     * @param startMs of 1970, as the regions are told
-     * @param begunMs when it began by the client's clock
+     * Creates a session.
+     *
+     * @param startMs the start time that is sent to regions, in milliseconds since the Unix epoch
+     * @param createdMs the creation time on the client's clock
      */
-    ClientSession(long clientId, long startMs, long begunMs) {
+    ClientSession(long clientId, long startMs, long createdMs) {
         this.clientId = clientId;
         this.startMs = startMs;
-        this.begunMs = begunMs;
+        this.createdMs = createdMs;
     }
 
-    long begunMs() {
-        return begunMs;
+    long createdMs() {
+        return createdMs;
     }
 
     long startMs() {
         return startMs;
     }
 
-    /** Takes the next sequence, which is in flight from now on; 0: the window is full. */
-    synchronized long take() {
+    /** Returns the next sequence and marks it as in flight, or returns 0 if the window is full. */
+    synchronized long acquire() {
         return next - lowest < CAPACITY ? next++ : 0;
     }
 
     /**
-     * The client has the answer, or knows that nothing was sent. Repeating it does nothing.
-     *
-     * @param sequence one that was taken
+     * Releases an acquired sequence after its response has arrived, or if it was never sent.
+     * Idempotent.
      */
-    synchronized void done(long sequence) {
+    synchronized void release(long sequence) {
         if (sequence < lowest) {
             return;
         }
-        done[word(sequence)] |= bit(sequence);
-        while (lowest < next && (done[word(lowest)] & bit(lowest)) != 0) {
-            done[word(lowest)] &= ~bit(lowest);
+        released[word(sequence)] |= bit(sequence);
+        while (lowest < next && (released[word(lowest)] & bit(lowest)) != 0) {
+            released[word(lowest)] &= ~bit(lowest);
             lowest++;
         }
     }
@@ -82,19 +84,20 @@ public final class ClientSession {
         return 1L << (sequence % Long.SIZE);
     }
 
-    /** Not above any sequence in flight, now or later. */
+    /** Returns a lower bound for all current and future in-flight sequences. */
     synchronized long lowestInFlight() {
         return lowest;
     }
 
-    /** Whether the window is at most half full: worth going back to. */
-    synchronized boolean hasRoom() {
+    /** Returns whether the window is at most half full, which makes the session worth reusing. */
+    synchronized boolean isReusable() {
         return next - lowest <= CAPACITY / 2;
     }
 
     /**
-     * What a request with this sequence carries that is sent now. Also one that is in flight no
-     * more, as after a region has forgotten it: then a region may only say that it has.
+     * Returns the current request ID for a sequence. The ID remains valid after the sequence is
+     * released, for example after session expiry, although the region may then only report that it
+     * has expired.
      */
     RequestId id(long sequence) {
         return RequestId.newBuilder()

@@ -2,21 +2,24 @@ package io.flaredb.client.session;
 
 import io.flaredb.proto.kv.RequestId;
 
-/** The number of one write: the same in all requests that are made for it. */
-public record RequestTicket(SessionPool numbering, ClientSession session, long sequence) {
-    /** As a request carries it that is sent now. */
+/** The session and sequence number of one write, shared by all its attempts. */
+public record RequestTicket(SessionPool pool, ClientSession session, long sequence) {
+    /** Returns the request ID for the next attempt. */
     public RequestId id() {
         return session.id(sequence);
     }
 
-    /** Nobody will ask for this write again. Repeating it does nothing. */
+    /** Declares that the write will not be retried or resolved again. Idempotent. */
     public void release() {
-        session.done(sequence);
+        session.release(sequence);
     }
 
-    /** As {@link SessionPool#forgotten}; to keep it in flight would not bring it back. */
-    public void sessionExpired(long fromMs) {
+    /**
+     * Releases the ticket, whose result the region no longer has, and calls {@link
+     * SessionPool#onSessionExpired}.
+     */
+    public void sessionExpired(long minSessionStartMs) {
         release();
-        numbering.forgotten(session, fromMs);
+        pool.onSessionExpired(session, minSessionStartMs);
     }
 }

@@ -1,17 +1,22 @@
 package io.flaredb.client.session;
 
-/** A region does not remember the number of a write. Never leaves this package. */
+/**
+ * Signals that a region no longer has the deduplication record for a request ID. Internal to the
+ * client.
+ */
 public final class SessionExpiredException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
     private final long minSessionStartMs;
 
     /**
-     * @param rememberedFromMs a session that begins then or later is not taken for a forgotten one
+     * Creates the exception.
+     *
+     * @param minSessionStartMs the earliest start time at which the region accepts a new session
      */
-    public SessionExpiredException(String message, long rememberedFromMs) {
+    public SessionExpiredException(String message, long minSessionStartMs) {
         super(message, null, false, false);
-        this.minSessionStartMs = rememberedFromMs;
+        this.minSessionStartMs = minSessionStartMs;
     }
 
     public long minSessionStartMs() {

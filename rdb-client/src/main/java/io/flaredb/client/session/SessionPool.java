@@ -10,21 +10,21 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Numbers the writes of one client to one region. Goes on to another session where one is full,
- * because thousands of its writes are under way or one is never resolved, where it is old, and
- * where the region has forgotten it. Thread-safe.
+ * Assigns request IDs to one client's writes to one region. Switches to another session when the
+ * current one is full, old or expired. A session fills up if thousands of writes are in flight or
+ * one write is never resolved. Thread-safe.
  */
 public final class SessionPool {
     /**
-     * Full sessions to come back to: with each new one a region has more to remember. Enough for as
-     * many writes in flight as are allowed by default.
+     * The number of full sessions that are kept for reuse, because every new session costs the
+     * region storage. It is sufficient for the default in-flight limit.
      */
-    private static final int MAX_EARLIER = 16;
+    private static final int MAX_RETAINED_SESSIONS = 16;
 
     /**
-     * A region forgets a session that has not written there for ten minutes, unless it is told
-     * otherwise, and takes no younger one for a forgotten one. So none is used for as long: if the
-     * answer to a first attempt is lost, a region that has forgotten cannot say what became of it.
+     * By default a region expires a session after ten idle minutes, and never treats a younger
+     * session as expired. Sessions are rotated well before that: if a response is lost and the
+     * session has expired, the outcome of the write cannot be determined.
      */
     static final long MAX_AGE_MS = TimeUnit.MINUTES.toMillis(5);
 
@@ -32,65 +32,74 @@ public final class SessionPool {
     private final LongSupplier clockMs;
 
     @GuardedBy("this")
-    private final Deque<ClientSession> earlier = new ArrayDeque<>(); // the eldest first
+    private final Deque<ClientSession> retained = new ArrayDeque<>(); // oldest first
 
-    /** Since when the region remembers sessions, as far as it has said. */
+    /** The earliest session start time that the region is known to accept. */
     @GuardedBy("this")
-    private long rememberedFromMs;
+    private long minSessionStartMs;
 
     private volatile ClientSession current;
 
     /**
-     * @param random of the sessions' ids
-     * @param clockMs milliseconds since 1970; need not be right
+     * Creates a pool.
+     *
+     * @param random generates the session IDs
+     * @param clockMs returns milliseconds since the Unix epoch; it need not be accurate
      */
     public SessionPool(SecureRandom random, LongSupplier clockMs) {
         this.random = random;
         this.clockMs = clockMs;
-        this.current = begin(0);
+        this.current = newSession(0);
     }
 
-    private ClientSession begin(long notBeforeMs) {
+    private ClientSession newSession(long notBeforeMs) {
         long nowMs = clockMs.getAsLong();
         return new ClientSession(random.nextLong(), Math.max(nowMs, notBeforeMs), nowMs);
     }
 
-    /** A number for a new write, in flight until {@link RequestTicket#release}. */
+    /** Returns a ticket for a new write. It is in flight until {@link RequestTicket#release}. */
     public RequestTicket next() {
         while (true) {
             ClientSession session = current;
-            long sequence = isOld(session) ? 0 : session.take();
+            long sequence = isOld(session) ? 0 : session.acquire();
             if (sequence != 0) {
                 return new RequestTicket(this, session, sequence);
             }
-            leave(session);
+            rotate(session);
         }
     }
 
-    /** Also if the clock was set back by more: nobody knows then how old it is. */
+    /**
+     * Also true if the clock was set back by more than the maximum age, because the age is then
+     * unknown.
+     */
     private boolean isOld(ClientSession session) {
-        return Math.abs(clockMs.getAsLong() - session.begunMs()) > MAX_AGE_MS;
+        return Math.abs(clockMs.getAsLong() - session.createdMs()) > MAX_AGE_MS;
     }
 
-    private synchronized void leave(ClientSession fullOrOld) {
+    private synchronized void rotate(ClientSession fullOrOld) {
         if (current != fullOrOld) {
-            return; // someone else has done it
+            return; // another thread has already rotated it
         }
-        earlier.removeIf(this::isOld);
-        ClientSession next = withRoom();
-        if (earlier.size() == MAX_EARLIER) {
-            earlier.removeFirst();
+        retained.removeIf(this::isOld);
+        ClientSession next = takeReusable();
+        if (retained.size() == MAX_RETAINED_SESSIONS) {
+            retained.removeFirst();
         }
-        earlier.addLast(fullOrOld);
-        // Behind the one before, also if the clock was set back: a region forgets by these starts.
-        current = next == null ? begin(Math.max(rememberedFromMs, fullOrOld.startMs() + 1)) : next;
+        retained.addLast(fullOrOld);
+        // Start times must increase even if the clock was set back, because regions expire sessions
+        // by start time.
+        current =
+                next == null
+                        ? newSession(Math.max(minSessionStartMs, fullOrOld.startMs() + 1))
+                        : next;
     }
 
     @GuardedBy("this")
-    private @Nullable ClientSession withRoom() {
-        for (Iterator<ClientSession> all = earlier.iterator(); all.hasNext(); ) {
+    private @Nullable ClientSession takeReusable() {
+        for (Iterator<ClientSession> all = retained.iterator(); all.hasNext(); ) {
             ClientSession session = all.next();
-            if (session.hasRoom()) {
+            if (session.isReusable()) {
                 all.remove();
                 return session;
             }
@@ -99,16 +108,17 @@ public final class SessionPool {
     }
 
     /**
-     * The region says that it may have forgotten a session.
+     * Discards a session that the region reports as expired, and all sessions that started too
+     * early.
      *
-     * @param fromMs a session that begins then or later is not taken for a forgotten one
+     * @param reportedMinStartMs the earliest start time at which the region accepts a new session
      */
-    synchronized void forgotten(ClientSession session, long fromMs) {
-        long from = Math.max(rememberedFromMs, fromMs);
-        rememberedFromMs = from;
-        earlier.removeIf(each -> each == session || each.startMs() < from);
-        if (current == session || current.startMs() < from) {
-            current = begin(from);
+    synchronized void onSessionExpired(ClientSession session, long reportedMinStartMs) {
+        long minStartMs = Math.max(minSessionStartMs, reportedMinStartMs);
+        minSessionStartMs = minStartMs;
+        retained.removeIf(each -> each == session || each.startMs() < minStartMs);
+        if (current == session || current.startMs() < minStartMs) {
+            current = newSession(minStartMs);
         }
     }
 }

@@ -15,7 +15,7 @@ import java.time.Instant;
 import java.util.Optional;
 import java.util.OptionalLong;
 
-/** Turns what the placement driver tells into the records of the API. */
+/** Converts the placement driver's protobuf messages into the records of the API. */
 public final class ClusterInfoMapper {
     private ClusterInfoMapper() {}
 

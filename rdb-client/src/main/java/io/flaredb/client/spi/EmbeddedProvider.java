@@ -4,13 +4,15 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.concurrent.Timer;
 import java.nio.file.Path;
 
-/** Opens a store inside this process. Found by {@link java.util.ServiceLoader}. */
+/**
+ * Opens a store in this process. Implementations are loaded with {@link java.util.ServiceLoader}.
+ */
 public interface EmbeddedProvider {
     /**
-     * Opens the store in a folder.
+     * Opens the store in a data directory.
      *
-     * @param timer still open when the backend is closed
-     * @throws FlareDbException if the folder cannot be opened
+     * @param timer must remain open until the backend is closed
+     * @throws FlareDbException if the directory cannot be opened
      */
     Backend open(Path dataDir, Timer timer);
 }

@@ -4,7 +4,7 @@ import io.grpc.Status;
 import java.net.ConnectException;
 import java.net.UnknownHostException;
 
-/** A call ended with a gRPC status. Never leaves this package. */
+/** Signals that a call failed with a gRPC status. Internal to the client. */
 public final class CallFailedException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
@@ -12,7 +12,9 @@ public final class CallFailedException extends RuntimeException {
     private final boolean maybeSent;
 
     /**
-     * @param maybeSent false: the peer has surely seen nothing of it
+     * Creates the exception.
+     *
+     * @param maybeSent false only if the server cannot have received the request
      */
     public CallFailedException(Status status, boolean maybeSent) {
         super(status.toString(), status.getCause(), false, false);
@@ -28,29 +30,30 @@ public final class CallFailedException extends RuntimeException {
         return maybeSent;
     }
 
-    /** What happened, to be read behind the peer's name. */
-    public String happened() {
-        if (status == LargeRequestLimiter.OTHERS_CAME_FIRST
-                || status == RequestBatcher.OTHERS_CAME_FIRST
-                || status == UnaryCall.PUT_BACK) {
+    /** Describes the failure as a phrase that follows the server's name. */
+    public String describe() {
+        if (status == LargeRequestLimiter.QUEUE_TIMEOUT
+                || status == RequestBatcher.QUEUE_TIMEOUT
+                || status == UnaryCall.PUSHBACK) {
             return description();
         }
         if (!maybeSent) {
-            return "cannot be reached: " + whyNotReached();
+            return "cannot be reached: " + connectFailure();
         }
         return switch (status.getCode()) {
-            case DEADLINE_EXCEEDED -> "has not answered";
+            case DEADLINE_EXCEEDED -> "has not responded";
             case UNAVAILABLE, CANCELLED -> "is unavailable: " + description();
             default -> "failed: " + status.getCode() + ": " + description();
         };
     }
 
-    private String whyNotReached() {
+    private String connectFailure() {
         for (Throwable t = status.getCause(); t != null; t = t.getCause()) {
             if (t instanceof UnknownHostException) {
                 return "unknown host";
             }
-            // The JDK's word for it: mostly a refused connection, else the message says more.
+            // The JDK's exception usually means a refused connection. Other causes have their own
+            // message.
             if (t instanceof ConnectException && t.getCause() instanceof ConnectException) {
                 return "connection refused";
             }

@@ -12,80 +12,83 @@ import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 
 /**
- * What all calls to one process have in common. Thread-safe.
+ * Tracks the activity and health of one channel, and detaches its calls from the caller's gRPC
+ * context. Thread-safe.
  *
- * <p>They are the client's own: made while the program serves a gRPC request itself, they would
- * else end with that request, and a stream that many share with whichever opened it.
+ * <p>If the application is itself serving a gRPC request, calls would otherwise be cancelled with
+ * that request, including streams that other operations share.
  */
 final class ChannelActivityInterceptor implements ClientInterceptor {
-    private volatile long answeredNanos = System.nanoTime(); // when the last message came
-    private volatile long askedNanos = answeredNanos; // when the last one was sent
+    private volatile long lastReceivedNanos =
+            System.nanoTime(); // time of the last received message
+    private volatile long lastSentNanos = lastReceivedNanos; // time of the last sent message
     private volatile boolean broken;
 
-    /** Whether anything has come within that time, or there was no time for it yet. */
-    boolean hasAnswered(long withinNanos) {
-        return System.nanoTime() - answeredNanos < withinNanos;
+    /** Returns whether a message was received, or the channel was created, within this period. */
+    boolean hasReceivedWithin(long withinNanos) {
+        return System.nanoTime() - lastReceivedNanos < withinNanos;
     }
 
-    /** Whether anything was sent within that time, or it is not that old. */
-    boolean hasAsked(long withinNanos) {
-        return System.nanoTime() - askedNanos < withinNanos;
+    /** Returns whether a message was sent, or the channel was created, within this period. */
+    boolean hasSentWithin(long withinNanos) {
+        return System.nanoTime() - lastSentNanos < withinNanos;
     }
 
     /**
-     * Whether the channel may have ended for good: gRPC gives one up whose own work fails, say for
-     * want of a thread, and from then on ends each call at once (grpc/grpc-java issue 6421).
+     * Returns whether the channel may have failed permanently. After an internal error, such as a
+     * failure to create a thread, gRPC enters panic mode and fails every call immediately
+     * (grpc/grpc-java issue 6421).
      */
     boolean isBroken() {
         return broken;
     }
 
     @Override
-    public <Q, A> ClientCall<Q, A> interceptCall(
-            MethodDescriptor<Q, A> method, CallOptions options, Channel next) {
-        Context callers = Context.ROOT.attach();
+    public <Q, R> ClientCall<Q, R> interceptCall(
+            MethodDescriptor<Q, R> method, CallOptions options, Channel next) {
+        Context callerContext = Context.ROOT.attach();
         try {
             return new SimpleForwardingClientCall<>(next.newCall(method, options)) {
                 @Override
-                public void start(Listener<A> listener, Metadata headers) {
-                    super.start(new Noting<>(listener), headers);
+                public void start(Listener<R> listener, Metadata headers) {
+                    super.start(new ActivityListener<>(listener), headers);
                 }
 
                 @Override
                 public void sendMessage(Q message) {
-                    askedNanos = System.nanoTime();
+                    lastSentNanos = System.nanoTime();
                     super.sendMessage(message);
                 }
             };
         } finally {
-            Context.ROOT.detach(callers);
+            Context.ROOT.detach(callerContext);
         }
     }
 
-    private final class Noting<A> extends SimpleForwardingClientCallListener<A> {
-        private boolean greeted;
+    private final class ActivityListener<R> extends SimpleForwardingClientCallListener<R> {
+        private boolean headersReceived;
 
-        Noting(ClientCall.Listener<A> told) {
-            super(told);
+        ActivityListener(ClientCall.Listener<R> delegate) {
+            super(delegate);
         }
 
         @Override
         public void onHeaders(Metadata headers) {
-            greeted = true;
+            headersReceived = true;
             super.onHeaders(headers);
         }
 
         @Override
         public void onClose(Status status, Metadata trailers) {
-            if (!greeted && status.getCode() == Status.Code.INTERNAL) {
+            if (!headersReceived && status.getCode() == Status.Code.INTERNAL) {
                 broken = true;
             }
             super.onClose(status, trailers);
         }
 
         @Override
-        public void onMessage(A message) {
-            answeredNanos = System.nanoTime();
+        public void onMessage(R message) {
+            lastReceivedNanos = System.nanoTime();
             super.onMessage(message);
         }
     }

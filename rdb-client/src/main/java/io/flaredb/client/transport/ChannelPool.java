@@ -19,157 +19,155 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One connection for each process the client talks to, and the event loops they live on. The loops
- * are the client's own, so that requests to a store can be gathered on the thread that sends them.
- * Thread-safe.
+ * Maintains one connection per server and owns the event loops. The client has its own loops so
+ * that it can batch requests on the thread that sends them. Thread-safe.
  */
 public final class ChannelPool implements AutoCloseable {
     /**
-     * A store's answer is less than 4 MiB, or one value of 4 MiB. The placement driver's can be
-     * larger: it tells of 1,000 regions at a time, each with two keys of up to 4 KiB.
+     * A store's response is at most about 4 MiB. The placement driver's can be larger: it contains
+     * up to 1,000 regions, each with two keys of up to 4 KiB.
      */
     private static final int MAX_MESSAGE_BYTES = 32 * 1024 * 1024;
 
     private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(5);
 
-    /** A host that does not say no: after that the next call may try anew. */
+    /** Limits the wait for a host that drops packets, so that the next call can connect again. */
     private static final int CONNECT_TIMEOUT_MILLIS = 2_000;
 
-    /** A connection on which nothing comes is tested after so long; gRPC's least value. */
+    /** The idle time before a keepalive ping. This is the minimum that gRPC allows. */
     private static final long KEEPALIVE_SECONDS = 10;
 
     private static final long KEEPALIVE_TIMEOUT_SECONDS = 5;
 
     /**
-     * A connection that nothing was sent on for so long is closed when another one is made: stores
-     * that get a new address with each start would else add up.
+     * Connections that have been idle for this long are closed when a new one is opened. Otherwise
+     * they would accumulate if stores change their address on every restart.
      */
-    private static final Duration UNUSED = Duration.ofMinutes(10);
+    private static final Duration IDLE_TIMEOUT = Duration.ofMinutes(10);
 
     private static final int LOOPS = Math.min(4, Runtime.getRuntime().availableProcessors());
 
-    @SuppressWarnings("deprecation") // its successor is absent from gRPC before 1.82
+    @SuppressWarnings("deprecation") // its replacement requires gRPC 1.82
     private final EventLoopGroup loops =
             new NioEventLoopGroup(LOOPS, new DefaultThreadFactory("flaredb-client-io", true));
 
     private final ConcurrentMap<HostAndPort, Connection> connections = new ConcurrentHashMap<>();
     private final ChannelCredentials credentials;
-    private final Duration unused;
+    private final Duration idleTimeout;
     private volatile boolean closed;
 
     private record Connection(
             ManagedChannel channel,
-            RequestBatcher commands,
-            LargeRequestLimiter large,
-            ChannelActivityInterceptor calling) {
-        /** Calls that are under way after all go on. */
+            RequestBatcher batcher,
+            LargeRequestLimiter limiter,
+            ChannelActivityInterceptor activity) {
+        /** Shuts down gracefully; in-flight calls continue. */
         void retire() {
-            commands.retire();
+            batcher.retire();
             channel.shutdown();
         }
     }
 
     public ChannelPool(ChannelCredentials credentials) {
-        this(credentials, UNUSED);
+        this(credentials, IDLE_TIMEOUT);
     }
 
-    /** With less patience, for tests. */
-    ChannelPool(ChannelCredentials credentials, Duration unused) {
+    /** Creates a pool with a custom idle timeout, for tests. */
+    ChannelPool(ChannelCredentials credentials, Duration idleTimeout) {
         this.credentials = credentials;
-        this.unused = unused;
+        this.idleTimeout = idleTimeout;
     }
 
-    /** The channel to a process; connects when it is first used. */
-    public ManagedChannel to(HostAndPort address) {
+    /** Returns the channel to a server. It connects on first use. */
+    public ManagedChannel channel(HostAndPort address) {
         return connection(address).channel();
     }
 
-    /** The way to a store for requests that share a stream. */
-    public RequestBatcher commands(HostAndPort address) {
-        return connection(address).commands();
+    /** Returns the batcher for small requests to a store. */
+    public RequestBatcher batcher(HostAndPort address) {
+        return connection(address).batcher();
     }
 
-    /** What bounds the large requests to a store. */
+    /** Returns the limiter for large requests to a store. */
     public LargeRequestLimiter largeRequests(HostAndPort address) {
-        return connection(address).large();
+        return connection(address).limiter();
     }
 
     private Connection connection(HostAndPort address) {
         Connection connection = connections.get(address);
-        if (connection == null || connection.calling().isBroken()) {
-            connections.forEach(this::retireIfUnused);
-            connection = connections.compute(address, this::replaced);
+        if (connection == null || connection.activity().isBroken()) {
+            connections.forEach(this::retireIfIdle);
+            connection = connections.compute(address, this::openOrReplace);
         }
-        if (closed) { // or closing has missed this one
+        if (closed) { // close() may have missed this connection
             connection.channel().shutdownNow();
         }
         return connection;
     }
 
-    private void retireIfUnused(HostAndPort address, Connection connection) {
-        if (!connection.calling().hasAsked(unused.toNanos())
+    private void retireIfIdle(HostAndPort address, Connection connection) {
+        if (!connection.activity().hasSentWithin(idleTimeout.toNanos())
                 && connections.remove(address, connection)) {
             connection.retire();
         }
     }
 
-    private Connection replaced(HostAndPort address, @Nullable Connection before) {
-        if (before == null) {
+    private Connection openOrReplace(HostAndPort address, @Nullable Connection existing) {
+        if (existing == null) {
             return open(address);
         }
-        if (!before.calling().isBroken()) {
-            return before; // someone else was faster
+        if (!existing.activity().isBroken()) {
+            return existing; // another thread has replaced it
         }
-        before.retire();
+        existing.retire();
         return open(address);
     }
 
     private Connection open(HostAndPort address) {
         EventLoop loop = loops.next();
-        ChannelActivityInterceptor calling = new ChannelActivityInterceptor();
-        ManagedChannel channel = channel(address, loop, calling);
+        ChannelActivityInterceptor activity = new ChannelActivityInterceptor();
+        ManagedChannel channel = channel(address, loop, activity);
         return new Connection(
-                channel, new RequestBatcher(loop, channel), new LargeRequestLimiter(), calling);
+                channel, new RequestBatcher(loop, channel), new LargeRequestLimiter(), activity);
     }
 
     private ManagedChannel channel(
-            HostAndPort address, EventLoop loop, ChannelActivityInterceptor calling) {
+            HostAndPort address, EventLoop loop, ChannelActivityInterceptor activity) {
         return NettyChannelBuilder.forTarget(Addresses.target(address), credentials)
                 .eventLoopGroup(loop)
                 .channelType(NioSocketChannel.class)
-                .proxyDetector(target -> null) // else Java's HTTPS proxy, if it has one
-                .directExecutor() // answers are handled without blocking
-                .intercept(calling)
+                .proxyDetector(target -> null) // ignore the JVM's HTTPS proxy
+                .directExecutor() // response handlers do not block
+                .intercept(activity)
                 .maxInboundMessageSize(MAX_MESSAGE_BYTES)
                 .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_TIMEOUT_MILLIS)
                 .keepAliveTime(KEEPALIVE_SECONDS, TimeUnit.SECONDS)
                 .keepAliveTimeout(KEEPALIVE_TIMEOUT_SECONDS, TimeUnit.SECONDS)
-                // Else one that was accepted by a host and never greeted would be waited for for
-                // ever.
+                // Detects a connection that the host accepted but whose handshake never completes.
                 .keepAliveWithoutCalls(true)
                 .build();
     }
 
-    /** Whether anything has come from a process within that time. */
-    public boolean hasAnswered(HostAndPort address, long withinNanos) {
-        return connection(address).calling().hasAnswered(withinNanos);
+    /** Returns whether a message was received from a server within this period. */
+    public boolean hasReceivedWithin(HostAndPort address, long withinNanos) {
+        return connection(address).activity().hasReceivedWithin(withinNanos);
     }
 
     /**
-     * Lets the next call try to connect at once: gRPC would wait up to two minutes between
-     * attempts, while the retry loop has its own pauses.
+     * Lets the next call connect immediately. gRPC's own reconnect backoff of up to two minutes is
+     * unnecessary, because the retry loop already backs off.
      */
     public void retryConnecting(HostAndPort address) {
-        to(address).resetConnectBackoff();
+        channel(address).resetConnectBackoff();
     }
 
     /**
-     * Makes a new connection for further calls; those under way stay with the old one. A process
-     * that was stopped takes none, so that calls wait here, surely unsent; and a connection may be
-     * dead without knowing while the process is well.
+     * Uses a new connection for future calls; in-flight calls keep the old one. If the server is
+     * paused, the handshake does not complete and new calls remain definitely unsent. If the server
+     * is healthy, this replaces a half-open connection.
      */
     public void reconnect(HostAndPort address) {
-        ManagedChannel channel = to(address);
+        ManagedChannel channel = channel(address);
         if (channel.getState(false) == ConnectivityState.READY) {
             channel.enterIdle();
         } else {
@@ -177,7 +175,7 @@ public final class ChannelPool implements AutoCloseable {
         }
     }
 
-    /** Ends all calls with UNAVAILABLE. Closing twice is fine. */
+    /** Fails all calls with UNAVAILABLE. Idempotent. */
     @Override
     public void close() {
         closed = true;
@@ -189,7 +187,7 @@ public final class ChannelPool implements AutoCloseable {
                         .channel()
                         .awaitTermination(deadline.remainingNanos(), TimeUnit.NANOSECONDS);
             }
-        } catch (InterruptedException e) { // calls have ended; only sockets may be left
+        } catch (InterruptedException e) { // the calls have failed; only sockets may remain open
             Thread.currentThread().interrupt();
         }
         loops.shutdownGracefully(0, CLOSE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);

@@ -6,15 +6,18 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.retry.RetryableException;
 
-/** What a failed call means for the operation: the one place that decides what may be repeated. */
+/**
+ * Decides whether a failed gRPC call may be retried, and otherwise converts it into an API
+ * exception.
+ */
 public final class ErrorClassifier {
     private ErrorClassifier() {}
 
     /**
-     * What it means that the call of a read has failed.
+     * Classifies the failure of a read.
      *
-     * @param peer whom the call went to, for the message
-     * @return a {@link RetryableException} or what the caller of the API gets
+     * @param peer the server's name for the error message
+     * @return a {@link RetryableException} or an exception of the public API
      */
     public static RuntimeException ofRead(String peer, CallFailedException failed) {
         return switch (failed.status().getCode()) {
@@ -22,16 +25,17 @@ public final class ErrorClassifier {
                     new InvalidRequestException(description(peer, failed), failed);
             case FAILED_PRECONDITION, ALREADY_EXISTS, PERMISSION_DENIED, UNAUTHENTICATED ->
                     new RequestRejectedException(
-                            peer + " refused: " + description(peer, failed), failed);
+                            peer + " rejected the request: " + description(peer, failed), failed);
             case UNIMPLEMENTED ->
                     new RequestRejectedException(
                             peer
-                                    + " does not know this operation: is it another kind of server,"
-                                    + " or an older one?",
+                                    + " does not support this operation; it may be"
+                                    + " another kind of server or an older version",
                             failed);
             case DATA_LOSS ->
                     new CorruptionException(
-                            peer + " found damaged data: " + description(peer, failed), failed);
+                            peer + " detected data corruption: " + description(peer, failed),
+                            failed);
             case OK,
                     CANCELLED,
                     UNKNOWN,
@@ -40,21 +44,24 @@ public final class ErrorClassifier {
                     ABORTED,
                     INTERNAL,
                     UNAVAILABLE ->
-                    new RetryableException(peer + " " + failed.happened(), 0, failed);
+                    new RetryableException(peer + " " + failed.describe(), 0, failed);
         };
     }
 
     /**
-     * As {@link #ofRead}, for a write with a number: it may be repeated unless it was looked at and
-     * found wrong.
+     * Classifies the failure of an idempotent write, which is retryable unless the store definitely
+     * rejected it.
      */
     public static RuntimeException ofWrite(String peer, CallFailedException failed) {
         return !failed.maybeSent() || hadNoEffect(failed)
                 ? ofRead(peer, failed)
-                : new RetryableException(peer + " " + failed.happened(), 0, failed);
+                : new RetryableException(peer + " " + failed.describe(), 0, failed);
     }
 
-    /** As {@link #ofRead}, for a change without a number, which must not be repeated. */
+    /**
+     * Classifies the failure of a change that has no request ID and must not be retried once it may
+     * have been applied.
+     */
     public static RuntimeException ofChange(String peer, CallFailedException failed) {
         return !failed.maybeSent() || hadNoEffect(failed)
                 ? ofRead(peer, failed)
@@ -62,11 +69,11 @@ public final class ErrorClassifier {
                         "the change was sent and may have happened, or may still happen: "
                                 + peer
                                 + " "
-                                + failed.happened(),
+                                + failed.describe(),
                         failed);
     }
 
-    /** Whether a call that was sent has surely changed nothing. */
+    /** Returns whether the status proves that a sent request had no effect. */
     public static boolean hadNoEffect(CallFailedException failed) {
         return switch (failed.status().getCode()) {
             case INVALID_ARGUMENT,

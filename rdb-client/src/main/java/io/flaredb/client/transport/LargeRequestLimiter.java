@@ -11,87 +11,96 @@ import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lets a store have so much of large requests at a time; the others wait here, in their order. gRPC
- * would send all at once, and the store have to keep them before it can refuse any. Thread-safe.
+ * Limits the total size of the large requests in flight to one store, and queues the rest in FIFO
+ * order. Without this backpressure gRPC would send them all at once, and the store would have to
+ * buffer them before it could reject any. Thread-safe.
  */
 public final class LargeRequestLimiter {
-    /** From so many bytes on a request is large. */
+    /** The size at which a request counts as large. */
     public static final int LARGE_BYTES = 64 * 1024;
 
-    /** Two of the largest, with what is around their 16 MiB. A single one passes in any case. */
-    private static final long MOST_BYTES = 34L << 20;
+    /**
+     * Fits two 16 MiB requests with their overhead. A single request of any size is always
+     * admitted.
+     */
+    private static final long MAX_IN_FLIGHT_BYTES = 34L << 20;
 
-    /** Of the time for a request, the least that is for the call itself. */
-    private static final int CALL_PART = 10;
+    /** At least a tenth of the per-attempt timeout is reserved for the call itself. */
+    private static final int MIN_CALL_TIME_DIVISOR = 10;
 
-    /** How a request ends whose turn does not come in time. */
-    public static final Status OTHERS_CAME_FIRST =
-            Status.DEADLINE_EXCEEDED.withDescription("has other large requests to answer first");
+    /** The status of a request that timed out in the queue. */
+    public static final Status QUEUE_TIMEOUT =
+            Status.DEADLINE_EXCEEDED.withDescription("is busy with earlier large requests");
 
     // Guarded by this.
-    private final Queue<Waiting> waiting = new ArrayDeque<>();
-    private long underWayBytes;
-    private boolean calling; // someone gives turns
+    private final Queue<Waiter> waiting = new ArrayDeque<>();
+    private long inFlightBytes;
+    private boolean granting; // whether a thread is granting permits
+
+    /** A queued request. Its permit completes exceptionally if the request is abandoned. */
+    private record Waiter(long bytes, CompletableFuture<Void> permit) {}
 
     /**
-     * @param turn also done if the request was given up
-     */
-    private record Waiting(long bytes, CompletableFuture<Void> turn) {}
-
-    /**
-     * Makes a call once it is its turn.
+     * Starts a call when there is capacity for it.
      *
-     * @param patienceNanos how long both may take before another attempt is made
-     * @param call gets what is left of that; may take longer
-     * @return fails as the call does, or with a {@link CallFailedException} if its turn came late
+     * @param attemptTimeoutNanos the time for queueing and the call, after which another attempt
+     *     starts
+     * @param call receives the rest of that time, and may exceed it
+     * @return a future that completes like the call, or fails with a {@link CallFailedException}
+     *     after a timeout in the queue
      */
-    public <A> CompletableFuture<A> send(
-            long bytes, long patienceNanos, Timer timer, LongFunction<CompletableFuture<A>> call) {
-        long endNanos = System.nanoTime() + patienceNanos;
-        long leastNanos = patienceNanos / CALL_PART;
-        CompletableFuture<A> result = new CompletableFuture<>();
-        CompletableFuture<Void> turn = enter(bytes);
+    public <R> CompletableFuture<R> send(
+            long bytes,
+            long attemptTimeoutNanos,
+            Timer timer,
+            LongFunction<CompletableFuture<R>> call) {
+        long endNanos = System.nanoTime() + attemptTimeoutNanos;
+        long minCallNanos = attemptTimeoutNanos / MIN_CALL_TIME_DIVISOR;
+        CompletableFuture<R> result = new CompletableFuture<>();
+        CompletableFuture<Void> permit = acquire(bytes);
         try {
-            if (!turn.isDone()) {
+            if (!permit.isDone()) {
                 timer.after(
-                        patienceNanos - leastNanos,
-                        () -> turn.completeExceptionally(othersCameFirst()));
+                        attemptTimeoutNanos - minCallNanos,
+                        () -> permit.completeExceptionally(queueTimeout()));
             }
-        } catch (Error e) { // there is no memory for that, say
-            if (!turn.completeExceptionally(e)) {
-                leave(bytes); // its turn came just now
+        } catch (Error e) { // for example, out of memory
+            if (!permit.completeExceptionally(e)) {
+                release(bytes); // the permit was granted concurrently
             }
             throw e;
         }
-        turn.whenComplete((come, tooLate) -> {
-            if (tooLate != null) {
-                leave(0); // those behind it may fit
-                result.completeExceptionally(tooLate);
+        permit.whenComplete((granted, queueFailure) -> {
+            if (queueFailure != null) {
+                release(0); // later requests may fit now
+                result.completeExceptionally(queueFailure);
                 return;
             }
-            long leftNanos = endNanos - System.nanoTime();
-            AtomicBoolean gone = new AtomicBoolean();
-            Runnable giveBack =
+            long remainingNanos = endNanos - System.nanoTime();
+            AtomicBoolean released = new AtomicBoolean();
+            Runnable releaseOnce =
                     () -> {
-                        if (gone.compareAndSet(false, true)) {
-                            leave(bytes);
+                        if (released.compareAndSet(false, true)) {
+                            release(bytes);
                         }
                     };
-            CompletableFuture<A> called =
+            CompletableFuture<R> called =
                     Futures.started(() -> {
-                        if (leftNanos < leastNanos) { // it would have an effect, and no answer
-                            return CompletableFuture.failedFuture(othersCameFirst());
+                        // it could be applied without a timely response
+                        if (remainingNanos < minCallNanos) {
+                            return CompletableFuture.failedFuture(queueTimeout());
                         }
-                        // The next attempt may need the room of one that is not answered.
-                        Runnable forget = timer.after(leftNanos, giveBack);
-                        CompletableFuture<A> begun = call.apply(leftNanos);
-                        begun.whenComplete((answer, failure) -> forget.run());
-                        return begun;
+                        // Release the capacity after the timeout, because the hedged attempt may
+                        // need it.
+                        Runnable cancelTimeout = timer.after(remainingNanos, releaseOnce);
+                        CompletableFuture<R> started = call.apply(remainingNanos);
+                        started.whenComplete((response, failure) -> cancelTimeout.run());
+                        return started;
                     });
-            called.whenComplete((answer, failure) -> {
-                giveBack.run();
+            called.whenComplete((response, failure) -> {
+                releaseOnce.run();
                 if (failure == null) {
-                    result.complete(answer);
+                    result.complete(response);
                 } else {
                     result.completeExceptionally(failure);
                 }
@@ -100,64 +109,67 @@ public final class LargeRequestLimiter {
         return result;
     }
 
-    private static CallFailedException othersCameFirst() {
-        return new CallFailedException(OTHERS_CAME_FIRST, false);
+    private static CallFailedException queueTimeout() {
+        return new CallFailedException(QUEUE_TIMEOUT, false);
     }
 
     /**
-     * Waits for a request's turn.
+     * Requests capacity.
      *
-     * @return to be followed by {@link #leave} once the request has ended; who gives up before
-     *     completes it exceptionally, and need not leave
+     * @return a permit. After it is granted, call {@link #release} when the request completes. To
+     *     abandon the wait, complete it exceptionally; it then holds no capacity.
      */
-    synchronized CompletableFuture<Void> enter(long bytes) {
-        if (waiting.isEmpty() && hasRoomFor(bytes)) {
-            underWayBytes += bytes;
+    synchronized CompletableFuture<Void> acquire(long bytes) {
+        if (waiting.isEmpty() && hasCapacityFor(bytes)) {
+            inFlightBytes += bytes;
             return CompletableFuture.completedFuture(null);
         }
-        Waiting next = new Waiting(bytes, new CompletableFuture<>());
+        Waiter next = new Waiter(bytes, new CompletableFuture<>());
         waiting.add(next);
-        return next.turn();
+        return next.permit();
     }
 
-    /** What is being sent, or waits for its answer. */
-    public synchronized long underWayBytes() {
-        return underWayBytes;
+    /** Returns the total size of the requests in flight. */
+    public synchronized long inFlightBytes() {
+        return inFlightBytes;
     }
 
-    /** Gives the next ones their turn: one thread at a time, since they may end at once. */
-    void leave(long bytes) {
+    /**
+     * Releases capacity and admits queued requests. Only one thread grants permits at a time, which
+     * avoids recursion if requests complete immediately.
+     */
+    void release(long bytes) {
         synchronized (this) {
-            underWayBytes -= bytes;
-            if (calling) {
-                return; // who calls looks again
+            inFlightBytes -= bytes;
+            if (granting) {
+                return; // the granting thread will check again
             }
-            calling = true;
+            granting = true;
         }
-        for (Waiting next = next(); next != null; next = next()) {
-            if (!next.turn().complete(null)) { // given up this moment
+        for (Waiter next = next(); next != null; next = next()) {
+            if (!next.permit().complete(null)) { // abandoned concurrently
                 synchronized (this) {
-                    underWayBytes -= next.bytes();
+                    inFlightBytes -= next.bytes();
                 }
             }
         }
     }
 
-    /** Whose turn it is now; null: nobody's, and who asks calls no more. */
-    private synchronized @Nullable Waiting next() {
-        while (!waiting.isEmpty() && waiting.element().turn().isDone()) { // given up
+    /** Admits the next request. Returns null, and ends the granting loop, if no request fits. */
+    private synchronized @Nullable Waiter next() {
+        while (!waiting.isEmpty() && waiting.element().permit().isDone()) { // abandoned
             waiting.remove();
         }
-        if (waiting.isEmpty() || !hasRoomFor(waiting.element().bytes())) {
-            calling = false;
+        if (waiting.isEmpty() || !hasCapacityFor(waiting.element().bytes())) {
+            granting = false;
             return null;
         }
-        Waiting first = waiting.remove();
-        underWayBytes += first.bytes();
+        Waiter first = waiting.remove();
+        inFlightBytes += first.bytes();
         return first;
     }
 
-    private boolean hasRoomFor(long bytes) {
-        return underWayBytes == 0 || underWayBytes + bytes <= MOST_BYTES;
+    private boolean hasCapacityFor(long bytes) {
+        return inFlightBytes == 0 || inFlightBytes + bytes <= MAX_IN_FLIGHT_BYTES;
     }
 }

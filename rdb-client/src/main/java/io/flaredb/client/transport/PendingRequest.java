@@ -7,92 +7,101 @@ import io.flaredb.proto.kv.KvMethod;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
 
-/** One request among those that share a stream, from its making to its end. */
-final class PendingRequest<A> {
-    private final KvMethod.Batching<?, A> batching;
-    private final BatchCommand wire;
-    private final Runnable whenSlow;
-    private final long endNanos; // of System.nanoTime
-    private long nextNanos; // when its patience is over, then its end; for the event loop
-    private final CompletableFuture<A> result = new CompletableFuture<>();
+/** A request on the batch stream that is queued or awaiting its response. */
+final class PendingRequest<R> {
+    private final KvMethod.Batching<?, R> batching;
+    private final BatchCommand command;
+    private final Runnable onAttemptTimeout;
+    private final long deadlineNanos; // based on System.nanoTime
+    private long nextTimeoutNanos; // the per-attempt timeout, then the deadline; event loop only
+    private final CompletableFuture<R> result = new CompletableFuture<>();
 
     private PendingRequest(
-            KvMethod.Batching<?, A> batching,
+            KvMethod.Batching<?, R> batching,
             BatchCommand wire,
-            Runnable whenSlow,
-            long patienceNanos,
+            Runnable onAttemptTimeout,
+            long attemptTimeoutNanos,
             long timeoutNanos) {
         long now = System.nanoTime();
         this.batching = batching;
-        this.wire = wire;
-        this.whenSlow = whenSlow;
-        this.nextNanos = now + patienceNanos;
-        this.endNanos = now + timeoutNanos;
+        this.command = wire;
+        this.onAttemptTimeout = onAttemptTimeout;
+        this.nextTimeoutNanos = now + attemptTimeoutNanos;
+        this.deadlineNanos = now + timeoutNanos;
     }
 
-    /**
-     * @param id no other of the same stream has it
-     */
-    static <Q, A> PendingRequest<A> of(
+    /** Creates a request whose ID must be unique within its stream. */
+    static <Q, R> PendingRequest<R> of(
             long id,
-            KvMethod.Batching<Q, A> batching,
+            KvMethod.Batching<Q, R> batching,
             Q request,
-            long patienceNanos,
+            long attemptTimeoutNanos,
             long timeoutNanos,
-            Runnable whenSlow) {
+            Runnable onAttemptTimeout) {
         return new PendingRequest<>(
-                batching, batching.wrapRequest(id, request), whenSlow, patienceNanos, timeoutNanos);
+                batching,
+                batching.wrapRequest(id, request),
+                onAttemptTimeout,
+                attemptTimeoutNanos,
+                timeoutNanos);
     }
 
     long id() {
-        return wire.getId();
+        return command.getId();
     }
 
-    BatchCommand wire() {
-        return wire;
+    BatchCommand command() {
+        return command;
     }
 
-    /** How long it is until it is {@link #overdue}. */
+    /** Returns the time until the next timeout. */
     long remainingNanos(long nowNanos) {
-        return nextNanos - nowNanos;
+        return nextTimeoutNanos - nowNanos;
     }
 
-    /** Whether it may be answered yet, though it is overdue: the next time is its end. */
-    boolean goesOn(long nowNanos) {
-        nextNanos = endNanos;
-        return endNanos - nowNanos > 0;
+    /** Moves the next timeout to the deadline, and returns whether any time remains. */
+    boolean extendToDeadline(long nowNanos) {
+        nextTimeoutNanos = deadlineNanos;
+        return deadlineNanos - nowNanos > 0;
     }
 
-    /** Of a command that was sent. */
-    void overdue(long nowNanos) {
-        if (goesOn(nowNanos)) {
-            whenSlow.run();
+    /**
+     * Handles the timeout of a sent request: starts a hedged attempt, or fails the request at its
+     * deadline.
+     */
+    void onTimeout(long nowNanos) {
+        if (extendToDeadline(nowNanos)) {
+            onAttemptTimeout.run();
         } else {
             fail(Status.DEADLINE_EXCEEDED, true);
         }
     }
 
-    /** Fails with a {@link CallFailedException}. */
-    CompletableFuture<A> result() {
+    /** Returns the future of the response. It fails with a {@link CallFailedException}. */
+    CompletableFuture<R> result() {
         return result;
     }
 
-    void answered(BatchResponse answer) {
-        A response = batching.unwrapResponse(answer);
+    void onResponse(BatchResponse message) {
+        R response = batching.unwrapResponse(message);
         if (response != null) {
             result.complete(response);
-        } else if (answer.getResponseCase() == ResponseCase.ERROR) {
+        } else if (message.getResponseCase() == ResponseCase.ERROR) {
             fail(
-                    Status.fromCodeValue(answer.getError().getCode())
-                            .withDescription(answer.getError().getMessage()),
+                    Status.fromCodeValue(message.getError().getCode())
+                            .withDescription(message.getError().getMessage()),
                     true);
         } else {
-            fail(Status.INTERNAL.withDescription("the answer is to another request"), true);
+            fail(
+                    Status.INTERNAL.withDescription("the response type does not match the request"),
+                    true);
         }
     }
 
     /**
-     * @param maybeSent false: the store has surely seen nothing of it
+     * Fails the request.
+     *
+     * @param maybeSent false only if the store cannot have received it
      */
     void fail(Status status, boolean maybeSent) {
         result.completeExceptionally(new CallFailedException(status, maybeSent));

@@ -20,36 +20,36 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Requests to one store that share a stream. What has come until the event loop gets to it goes out
- * in one message: the busier the client, the larger the messages. A request that comes alone leaves
- * alone, at once: the loop would have had to be woken to send it in any case.
+ * Batches the requests to one store on a shared stream. All requests that arrive before the event
+ * loop runs are sent together, so batches grow with the load. Batching adds no delay: a single
+ * request is sent immediately.
  *
- * <p>{@link #send} is thread-safe; everything else belongs to the event loop.
+ * <p>{@link #send} is thread-safe. All other state belongs to the event loop.
  *
- * <p>A command whose patience is over is given up if it was not sent. If it was, the connection may
- * be dead without knowing; so those that follow go over a new stream, and the old one lives until
- * its last command is answered or its time is over.
+ * <p>A request that is still queued at its per-attempt timeout fails. If a sent request exceeds
+ * that timeout, the connection may be half-open, so later requests use a new stream. The old stream
+ * remains open until all its requests have completed or expired.
  */
 public final class RequestBatcher implements RequestStream.Owner {
     /**
-     * Less than what often waits: the store works on one message while the next one is made, and
-     * while the answers to the last one are taken in. For the same reason a message has no more
-     * than half of the commands without an answer, unless these are few.
+     * Small enough to allow pipelining: the store processes one message while the client builds the
+     * next and handles earlier responses. For the same reason, a message contains at most half of
+     * the outstanding requests, unless there are only a few.
      */
     private static final int MAX_MESSAGE_COMMANDS = 64;
 
-    private static final int FEW_COMMANDS = 16;
+    private static final int MIN_BATCH_LIMIT = 16;
 
-    /** A message is closed at this size. */
+    /** The size limit of a message with more than one request. */
     private static final int MAX_MESSAGE_BYTES = 256 * 1024;
 
     private static final Status CLOSED = Status.UNAVAILABLE.withDescription("the client is closed");
 
-    /** How a command ends that a store which has others did not come to. */
-    static final Status OTHERS_CAME_FIRST =
-            Status.DEADLINE_EXCEEDED.withDescription("has other requests to answer first");
+    /** The status of a request that timed out in the queue of a connected stream. */
+    static final Status QUEUE_TIMEOUT =
+            Status.DEADLINE_EXCEEDED.withDescription("is busy with earlier requests");
 
-    private static final long SHORTEST_SWEEP_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final long MIN_SWEEP_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
     private final EventLoop loop;
     private final Channel channel;
@@ -57,58 +57,60 @@ public final class RequestBatcher implements RequestStream.Owner {
     private final AtomicLong ids = new AtomicLong();
 
     private final Queue<PendingRequest<?>> arrived =
-            new ConcurrentLinkedQueue<>(); // for the loop to take
-    private final AtomicBoolean woken = new AtomicBoolean(); // the loop will look there
+            new ConcurrentLinkedQueue<>(); // drained by the event loop
+    private final AtomicBoolean drainScheduled =
+            new AtomicBoolean(); // whether a drain is scheduled
 
     // Event loop only.
     private final Deque<PendingRequest<?>> waiting = new ArrayDeque<>(); // bounded by max-in-flight
-    private final List<RequestStream> streams = new ArrayList<>(); // all that are open
-    private @Nullable RequestStream current; // takes commands; null: to be opened
+    private final List<RequestStream> streams = new ArrayList<>(); // all open streams
+    private @Nullable RequestStream current; // accepts new requests; null until opened
     private @Nullable ScheduledFuture<?> sweep;
-    private long sweepNanos; // of System.nanoTime, if there is a sweep
+    private long sweepNanos; // the System.nanoTime of the scheduled sweep
 
-    /**
-     * @param loop the one of the channel's connections
-     */
+    /** Creates a batcher that runs on the channel's event loop. */
     RequestBatcher(EventLoop loop, Channel channel) {
         this.loop = loop;
         this.channel = channel;
     }
 
     /**
-     * Sends a request soon; never blocks.
+     * Queues a request for sending. Never blocks.
      *
-     * @param patienceNanos after which it fails with DEADLINE_EXCEEDED if it was not sent
-     * @param timeoutNanos after which it fails with that in any case; at least the patience
-     * @param whenSlow told if it was sent and is not answered when the patience is over and the
-     *     time is not; on the event loop
-     * @return fails with a {@link CallFailedException}; completed on the event loop
-     * @throws Error if the caller's stack is full, say; then it was not sent
+     * @param attemptTimeoutNanos the time after which an unsent request fails with
+     *     DEADLINE_EXCEEDED
+     * @param timeoutNanos the time after which any request fails with DEADLINE_EXCEEDED; at least
+     *     {@code attemptTimeoutNanos}
+     * @param onAttemptTimeout runs on the event loop if a sent request exceeds the per-attempt
+     *     timeout before its deadline
+     * @return a future that completes on the event loop, and fails with a {@link
+     *     CallFailedException}
+     * @throws Error for example after a stack overflow; the request was then not sent
      */
-    public <Q, A> CompletableFuture<A> send(
-            KvMethod.Batching<Q, A> batching,
+    public <Q, R> CompletableFuture<R> send(
+            KvMethod.Batching<Q, R> batching,
             Q request,
-            long patienceNanos,
+            long attemptTimeoutNanos,
             long timeoutNanos,
-            Runnable whenSlow) {
-        PendingRequest<A> command =
+            Runnable onAttemptTimeout) {
+        PendingRequest<R> command =
                 PendingRequest.of(
                         ids.incrementAndGet(),
                         batching,
                         request,
-                        patienceNanos,
+                        attemptTimeoutNanos,
                         timeoutNanos,
-                        whenSlow);
+                        onAttemptTimeout);
         arrived.add(command);
-        if (!woken.get() && woken.compareAndSet(false, true)) {
+        if (!drainScheduled.get() && drainScheduled.compareAndSet(false, true)) {
             try {
                 loop.execute(drain);
             } catch (RejectedExecutionException closed) {
                 failArrived(CLOSED);
-            } catch (OutOfMemoryError e) { // the loop's thread starts with its first task
+            } catch (OutOfMemoryError e) { // the loop starts its thread for its first task
                 failArrived(Status.UNAVAILABLE.withDescription(e.getMessage()));
-            } catch (Error e) { // or the loop knows, and only its waking failed
-                woken.set(false); // the next one sees to those who have come meanwhile
+            } catch (Error e) { // the task may be queued although the wakeup failed
+                drainScheduled.set(false); // the next sender schedules the drain
                 if (arrived.remove(command)) {
                     throw e;
                 }
@@ -117,7 +119,7 @@ public final class RequestBatcher implements RequestStream.Owner {
         return command.result();
     }
 
-    /** Lets its stream end once all is answered: requests go to another queue from now on. */
+    /** Closes the stream after its last response. New requests go to another batcher. */
     void retire() {
         try {
             loop.execute(() -> {
@@ -127,31 +129,33 @@ public final class RequestBatcher implements RequestStream.Owner {
                 }
             });
         } catch (RejectedExecutionException | OutOfMemoryError e) {
-            // It is closed, or has no thread yet: there is no stream.
+            // The loop is closed or has no thread yet, so there is no stream.
         }
     }
 
     private void failArrived(Status status) {
-        woken.set(false); // before looking: who comes later looks for itself
+        drainScheduled.set(
+                false); // reset before polling, so that a later sender handles its own request
         for (PendingRequest<?> late = arrived.poll(); late != null; late = arrived.poll()) {
             late.fail(status, false);
         }
     }
 
     private void drain() {
-        woken.set(false); // before looking: who comes later wakes the loop again
+        drainScheduled.set(
+                false); // reset before polling, so that a later sender schedules another drain
         long now = System.nanoTime();
         long nextNanos = Long.MAX_VALUE;
         for (PendingRequest<?> next = arrived.poll(); next != null; next = arrived.poll()) {
             waiting.add(next);
             nextNanos = Math.min(nextNanos, next.remainingNanos(now));
         }
-        planSweep(now, nextNanos);
+        scheduleSweep(now, nextNanos);
         sendWaiting();
     }
 
     private void sendWaiting() {
-        if (loop.isShutdown()) { // and runs its last tasks: a new stream would end while it opens
+        if (loop.isShutdown()) { // during its last tasks, a new stream would close while opening
             List<PendingRequest<?>> unsent = List.copyOf(waiting);
             waiting.clear();
             unsent.forEach(command -> command.fail(CLOSED, false));
@@ -165,25 +169,25 @@ public final class RequestBatcher implements RequestStream.Owner {
                 current = stream;
             }
             if (!stream.isReady()) {
-                return; // it will say when
+                return; // ready() resumes sending
             }
             sendMessage(stream);
         }
     }
 
     private void sendMessage(RequestStream stream) {
-        int half = (waiting.size() + stream.unanswered()) / 2;
-        int most = Math.min(Math.max(half, FEW_COMMANDS), MAX_MESSAGE_COMMANDS);
+        int half = (waiting.size() + stream.inFlightCount()) / 2;
+        int batchLimit = Math.min(Math.max(half, MIN_BATCH_LIMIT), MAX_MESSAGE_COMMANDS);
         BatchCommandsRequest.Builder message = BatchCommandsRequest.newBuilder();
         int bytes = 0;
-        while (!waiting.isEmpty() && message.getCommandsCount() < most) {
+        while (!waiting.isEmpty() && message.getCommandsCount() < batchLimit) {
             PendingRequest<?> next = waiting.element();
-            bytes += next.wire().getSerializedSize();
+            bytes += next.command().getSerializedSize();
             if (bytes > MAX_MESSAGE_BYTES && message.getCommandsCount() > 0) {
                 break;
             }
-            stream.add(next); // before it waits no more: where memory runs out, it is in one place
-            message.addCommands(next.wire());
+            stream.add(next); // add before removing, so that an OutOfMemoryError cannot lose it
+            message.addCommands(next.command());
             waiting.remove();
         }
         stream.send(message.build());
@@ -197,7 +201,7 @@ public final class RequestBatcher implements RequestStream.Owner {
     }
 
     @Override
-    public void ended(RequestStream stream, Status status, List<PendingRequest<?>> unanswered) {
+    public void closed(RequestStream stream, Status status, List<PendingRequest<?>> unanswered) {
         streams.remove(stream);
         List<PendingRequest<?>> unsent = new ArrayList<>();
         if (stream == current) {
@@ -212,34 +216,34 @@ public final class RequestBatcher implements RequestStream.Owner {
         sendWaiting();
     }
 
-    private void planSweep(long now, long afterNanos) {
+    private void scheduleSweep(long now, long afterNanos) {
         if (afterNanos == Long.MAX_VALUE) {
             return;
         }
-        ScheduledFuture<?> planned = sweep;
-        if (planned != null) {
+        ScheduledFuture<?> scheduled = sweep;
+        if (scheduled != null) {
             if (sweepNanos - now <= afterNanos) {
                 return;
             }
-            planned.cancel(false);
+            scheduled.cancel(false);
             sweep = null;
         }
-        long pauseNanos = Math.max(SHORTEST_SWEEP_NANOS, afterNanos);
-        sweepNanos = now + pauseNanos;
+        long delayNanos = Math.max(MIN_SWEEP_DELAY_NANOS, afterNanos);
+        sweepNanos = now + delayNanos;
         try {
-            sweep = loop.schedule(this::sweep, pauseNanos, TimeUnit.NANOSECONDS);
+            sweep = loop.schedule(this::sweep, delayNanos, TimeUnit.NANOSECONDS);
         } catch (RejectedExecutionException closed) {
-            sweep = null; // closing has ended, or will end, all streams
+            sweep = null; // closing the pool terminates all streams
         }
     }
 
-    /** Looks for commands that are overdue; one timer for all of them. */
+    /** Handles requests that have timed out. One scheduled task serves all requests. */
     private void sweep() {
         sweep = null;
         long now = System.nanoTime();
         RequestStream last = current;
-        Status unsentFor =
-                last != null && last.wasReady() ? OTHERS_CAME_FIRST : Status.DEADLINE_EXCEEDED;
+        Status unsentStatus =
+                last != null && last.wasReady() ? QUEUE_TIMEOUT : Status.DEADLINE_EXCEEDED;
         List<PendingRequest<?>> unsent = new ArrayList<>();
         List<PendingRequest<?>> unanswered = new ArrayList<>();
         long nextNanos = Long.MAX_VALUE;
@@ -258,14 +262,14 @@ public final class RequestBatcher implements RequestStream.Owner {
             if (stream == current && unanswered.size() > before) {
                 current = null;
             }
-            if (stream != current && stream.unanswered() == 0) {
+            if (stream != current && stream.inFlightCount() == 0) {
                 stream.cancel();
             }
         }
-        planSweep(now, nextNanos);
-        // Before the callers are told: what they send next goes over a new connection.
-        unanswered.forEach(command -> command.overdue(now));
-        unsent.forEach(command -> command.fail(unsentFor, false));
+        scheduleSweep(now, nextNanos);
+        // The stream was replaced first, so that the retries use a new connection.
+        unanswered.forEach(command -> command.onTimeout(now));
+        unsent.forEach(command -> command.fail(unsentStatus, false));
         sendWaiting();
     }
 }

@@ -18,14 +18,17 @@ import java.util.Map;
 import java.util.concurrent.RejectedExecutionException;
 
 /**
- * One stream of commands to a store, from its opening to its end, and the commands that have no
- * answer yet. Belongs to its event loop, on which its connection lives too.
+ * One batch stream to a store, with its in-flight requests. It belongs to the event loop of its
+ * connection.
  *
- * <p>It takes commands only while it is on a connection. So a command that was given to it may have
- * been sent, and one that was not surely has not been.
+ * <p>The stream accepts requests only while it is connected. An accepted request may therefore have
+ * been sent, and any other request definitely has not.
  */
 final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
-    /** Bytes that wait to be sent; what is beyond waits in the queue, where it can be given up. */
+    /**
+     * Limits gRPC's send buffer. Further requests stay in the batcher's queue, where they can still
+     * fail as unsent.
+     */
     private static final int READY_BYTES = 256 * 1024;
 
     private final EventLoop loop;
@@ -33,8 +36,8 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
     private final ClientCall<BatchCommandsRequest, BatchCommandsResponse> call;
 
     /**
-     * By id. Not in one of Netty's maps: ids follow each other, and would lie there without a gap,
-     * so that to take one out means to walk past all others.
+     * The requests by ID. Netty's open-addressing maps are unsuitable: consecutive IDs form one
+     * cluster, which every removal would scan.
      */
     private final Map<Long, PendingRequest<?>> inFlight = new HashMap<>();
 
@@ -44,17 +47,17 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
     /** Whether response headers have arrived. A store sends them before it reads any request. */
     private volatile boolean accepted;
 
-    /** Told on the event loop. */
+    /** Receives the stream's events on the event loop. */
     interface Owner {
-        /** The stream takes commands. */
+        /** The stream can accept requests. */
         void ready(RequestStream stream);
 
         /**
-         * Nothing comes any more.
+         * The stream has closed.
          *
-         * @param unanswered what may have been sent and has no answer
+         * @param unanswered the requests that may have been sent and have no response
          */
-        void ended(RequestStream stream, Status status, List<PendingRequest<?>> unanswered);
+        void closed(RequestStream stream, Status status, List<PendingRequest<?>> unanswered);
     }
 
     private RequestStream(EventLoop loop, Channel channel, Owner owner) {
@@ -66,7 +69,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
                         CallOptions.DEFAULT.withOnReadyThreshold(READY_BYTES));
     }
 
-    /** Its end, should it come at once, is told later. */
+    /** Opens a stream. Even an immediate failure is reported asynchronously. */
     static RequestStream open(EventLoop loop, Channel channel, Owner owner) {
         RequestStream stream = new RequestStream(loop, channel, owner);
         stream.call.start(stream, new Metadata());
@@ -74,22 +77,22 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
         return stream;
     }
 
-    /** Whether it takes commands now. */
+    /** Returns whether the stream can accept requests now. */
     boolean isReady() {
         return !finishing && call.isReady();
     }
 
-    /** Whether it ever took commands: else there was no connection. */
+    /** Returns whether the stream has ever been connected and ready. */
     boolean wasReady() {
         return wasReady;
     }
 
-    /** How many commands have no answer yet and were not given up. */
-    int unanswered() {
+    /** Returns the number of in-flight requests. */
+    int inFlightCount() {
         return inFlight.size();
     }
 
-    /** Sees to the end of a command that the next message has. Only while it {@link #isReady}. */
+    /** Registers a request of the next message. Call only while the stream {@link #isReady}. */
     void add(PendingRequest<?> command) {
         wasReady = true;
         inFlight.put(command.id(), command);
@@ -100,10 +103,10 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
     }
 
     /**
-     * Finds the commands that are overdue, and takes out those whose time is over: their answers
-     * are ignored from now on.
+     * Collects the requests that have timed out, and removes those whose deadline has expired.
+     * Their responses are then ignored.
      *
-     * @return how long it is until the next one is overdue; a long time if there is none
+     * @return the time until the next timeout, or {@link Long#MAX_VALUE} if there is none
      */
     long takeOverdue(long nowNanos, List<PendingRequest<?>> overdue) {
         long next = Long.MAX_VALUE;
@@ -112,7 +115,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
             PendingRequest<?> command = commands.next();
             if (command.remainingNanos(nowNanos) <= 0) {
                 overdue.add(command);
-                if (!command.goesOn(nowNanos)) {
+                if (!command.extendToDeadline(nowNanos)) {
                     commands.remove();
                     continue;
                 }
@@ -122,7 +125,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
         return next;
     }
 
-    /** Takes no more commands, and ends when all have their answer. */
+    /** Stops accepting requests. The stream closes after the last response. */
     void finish() {
         finishing = true;
         call.halfClose();
@@ -139,7 +142,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
 
     @Override
     public void onReady() {
-        onLoop(() -> {
+        runOnLoop(() -> {
             if (call.isReady()) {
                 wasReady = true;
                 owner.ready(this);
@@ -149,11 +152,11 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
 
     @Override
     public void onMessage(BatchCommandsResponse response) {
-        onLoop(() -> {
-            for (BatchResponse answer : response.getResponsesList()) {
-                PendingRequest<?> command = inFlight.remove(answer.getId());
-                if (command != null) { // else it was given up
-                    command.answered(answer);
+        runOnLoop(() -> {
+            for (BatchResponse element : response.getResponsesList()) {
+                PendingRequest<?> command = inFlight.remove(element.getId());
+                if (command != null) { // null if the request has expired
+                    command.onResponse(element);
                 }
             }
             call.request(1);
@@ -162,10 +165,10 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
 
     @Override
     public void onClose(Status status, Metadata trailers) {
-        later(() -> {
+        runLater(() -> {
             List<PendingRequest<?>> unanswered = new ArrayList<>(inFlight.values());
             inFlight.clear();
-            owner.ended(this, meaning(status), unanswered);
+            owner.closed(this, requestStatus(status), unanswered);
         });
     }
 
@@ -174,33 +177,35 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
      * applies to them only if the server rejected the stream itself. Once it has accepted the
      * stream, it may have executed any of them.
      */
-    private Status meaning(Status status) {
+    private Status requestStatus(Status status) {
         return switch (status.getCode()) {
-            case OK, CANCELLED -> Status.UNAVAILABLE.withDescription("the store ended the stream");
+            case OK, CANCELLED -> Status.UNAVAILABLE.withDescription("the store closed the stream");
             case INVALID_ARGUMENT, FAILED_PRECONDITION, OUT_OF_RANGE, NOT_FOUND, ALREADY_EXISTS ->
-                    Status.INTERNAL.withDescription("the stream broke: " + status);
+                    Status.INTERNAL.withDescription("the stream failed: " + status);
             case PERMISSION_DENIED, UNAUTHENTICATED ->
                     accepted
-                            ? Status.INTERNAL.withDescription("the stream broke: " + status)
+                            ? Status.INTERNAL.withDescription("the stream failed: " + status)
                             : status;
             default -> status;
         };
     }
 
-    /** gRPC may also call from the thread that connects. */
-    private void onLoop(Runnable event) {
+    /**
+     * Runs an event on the event loop. gRPC may also call the listener from the connecting thread.
+     */
+    private void runOnLoop(Runnable event) {
         if (loop.inEventLoop()) {
             event.run();
         } else {
-            later(event);
+            runLater(event);
         }
     }
 
-    private void later(Runnable event) {
+    private void runLater(Runnable event) {
         try {
             loop.execute(event);
         } catch (RejectedExecutionException closed) {
-            event.run(); // the loop is no more, and nobody else does anything here
+            event.run(); // the loop has terminated, so there is no concurrent access
         }
     }
 }

@@ -5,14 +5,13 @@ import io.grpc.ClientStreamTracer;
 import io.grpc.Metadata;
 
 /**
- * Notes when a call is given to a connection. Before that nothing of it can have been sent: it
- * waits in this process for a connection. The moment the bytes leave would be a closer bound, but
- * gRPC tells of it only afterwards.
+ * Records whether a call has been assigned to a connection. Before that, no part of it can have
+ * been sent. The actual write would be a more precise signal, but gRPC reports it only afterwards.
  */
 public final class SentTracer extends ClientStreamTracer.Factory {
     private volatile boolean maybeSent;
 
-    /** False: the peer has surely seen nothing of the call. */
+    /** Returns false only if the server cannot have received any part of the call. */
     public boolean maybeSent() {
         return maybeSent;
     }

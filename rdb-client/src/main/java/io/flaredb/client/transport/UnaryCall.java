@@ -12,27 +12,27 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
-/** One request, one answer, and the knowledge whether the request may have left this process. */
-public final class UnaryCall<A> implements StreamObserver<A> {
+/** A unary RPC that tracks whether its request may have been sent. */
+public final class UnaryCall<R> implements StreamObserver<R> {
     /**
-     * gRPC's word for "come again later" (gRFC A6). A store says so only of what it did not take
-     * in.
+     * gRPC's retry pushback trailer (gRFC A6). A store sends it only for a request that it did not
+     * accept.
      */
-    private static final Metadata.Key<String> COME_AGAIN =
+    private static final Metadata.Key<String> RETRY_PUSHBACK =
             Metadata.Key.of("grpc-retry-pushback-ms", Metadata.ASCII_STRING_MARSHALLER);
 
-    /** How a call ends that the store has said that of. */
-    public static final Status PUT_BACK =
-            Status.RESOURCE_EXHAUSTED.withDescription("has no room for more large requests");
+    /** The status of a call that the store rejected with a pushback. */
+    public static final Status PUSHBACK =
+            Status.RESOURCE_EXHAUSTED.withDescription("has no capacity for more large requests");
 
-    private final CompletableFuture<A> result = new CompletableFuture<>();
-    private final ClientCall<?, A> call;
-    private final SentTracer sendWatch;
-    private @Nullable A answer; // gRPC calls one method after the other
+    private final CompletableFuture<R> result = new CompletableFuture<>();
+    private final ClientCall<?, R> call;
+    private final SentTracer sentTracer;
+    private @Nullable R response; // gRPC serializes the callbacks
 
-    private UnaryCall(ClientCall<?, A> call, SentTracer sendWatch) {
+    private UnaryCall(ClientCall<?, R> call, SentTracer sentTracer) {
         this.call = call;
-        this.sendWatch = sendWatch;
+        this.sentTracer = sentTracer;
     }
 
     /**
@@ -40,67 +40,70 @@ public final class UnaryCall<A> implements StreamObserver<A> {
      *
      * @param timeoutNanos the time after which the call fails with DEADLINE_EXCEEDED
      */
-    public static <Q, A> UnaryCall<A> start(
-            Channel channel, MethodDescriptor<Q, A> method, Q request, long timeoutNanos) {
-        SentTracer sendWatch = new SentTracer();
-        ClientCall<Q, A> call =
+    public static <Q, R> UnaryCall<R> start(
+            Channel channel, MethodDescriptor<Q, R> method, Q request, long timeoutNanos) {
+        SentTracer sentTracer = new SentTracer();
+        ClientCall<Q, R> call =
                 channel.newCall(
                         method,
                         CallOptions.DEFAULT
                                 .withDeadlineAfter(timeoutNanos, TimeUnit.NANOSECONDS)
-                                .withStreamTracerFactory(sendWatch));
-        UnaryCall<A> started = new UnaryCall<>(call, sendWatch);
+                                .withStreamTracerFactory(sentTracer));
+        UnaryCall<R> started = new UnaryCall<>(call, sentTracer);
         ClientCalls.asyncUnaryCall(call, request, started);
         return started;
     }
 
-    /** Fails with a {@link CallFailedException}. */
-    public CompletableFuture<A> result() {
+    /** Returns the future of the response. It fails with a {@link CallFailedException}. */
+    public CompletableFuture<R> result() {
         return result;
     }
 
     /**
-     * Ends the call if it still waits for a connection. Should it be sent this very moment, its
-     * failure says so.
+     * Cancels the call if it is still waiting for a connection. If it is sent concurrently, its
+     * failure reports that it may have been sent.
      *
-     * @return whether it may have been sent, and goes on
+     * @return true if the call may have been sent and was not cancelled
      */
     public boolean cancelUnlessSent() {
-        if (sendWatch.maybeSent()) {
+        if (sentTracer.maybeSent()) {
             return true;
         }
         call.cancel("no connection could be made", null);
         return false;
     }
 
-    /** Nobody waits for the answer any more. */
+    /** Cancels the call because its response is no longer needed. */
     public void cancel() {
         call.cancel("no longer needed", null);
     }
 
     @Override
-    public void onNext(A answer) {
-        this.answer = answer;
+    public void onNext(R response) {
+        this.response = response;
     }
 
     @Override
     public void onError(Throwable error) {
         Metadata trailers = Status.trailersFromThrowable(error);
-        boolean putBack = trailers != null && trailers.containsKey(COME_AGAIN);
+        boolean pushback = trailers != null && trailers.containsKey(RETRY_PUSHBACK);
         result.completeExceptionally(
-                putBack
-                        ? new CallFailedException(PUT_BACK, false)
+                pushback
+                        ? new CallFailedException(PUSHBACK, false)
                         : new CallFailedException(
-                                Status.fromThrowable(error), sendWatch.maybeSent()));
+                                Status.fromThrowable(error), sentTracer.maybeSent()));
     }
 
     @Override
     public void onCompleted() {
-        A answer = this.answer;
-        if (answer == null) {
-            onError(Status.INTERNAL.withDescription("no answer").asRuntimeException());
+        R response = this.response;
+        if (response == null) {
+            onError(
+                    Status.INTERNAL
+                            .withDescription("the call completed without a response")
+                            .asRuntimeException());
         } else {
-            result.complete(answer);
+            result.complete(response);
         }
     }
 }

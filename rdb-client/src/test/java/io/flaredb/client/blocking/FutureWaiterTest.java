@@ -13,9 +13,9 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 class FutureWaiterTest {
-    private static final Duration SOON = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
-    /** One thread, and no other in its place while that waits. */
+    /** Returns a single-threaded pool that cannot add a spare thread while its worker blocks. */
     private static ForkJoinPool smallPool() {
         return new ForkJoinPool(
                 1,
@@ -31,17 +31,17 @@ class FutureWaiterTest {
     }
 
     @Test
-    void waitsOnAThreadOfAPoolThatHasNoMore() {
+    void waitsInForkJoinPoolAtItsThreadLimit() {
         CompletableFuture<String> running = new CompletableFuture<>();
         ForkJoinPool pool = smallPool();
         try {
             ForkJoinTask<?> plain = pool.submit(() -> running.get());
             assertThatThrownBy(plain::join)
-                    .as("what it is about")
+                    .as("a plain get() fails in this pool")
                     .isInstanceOf(RejectedExecutionException.class);
 
             ForkJoinTask<String> waiting = pool.submit(() -> FutureWaiter.read(running));
-            await().atMost(SOON).until(() -> running.getNumberOfDependents() > 1);
+            await().atMost(TIMEOUT).until(() -> running.getNumberOfDependents() > 1);
             running.complete("answer");
 
             assertThat(waiting.join()).isEqualTo("answer");

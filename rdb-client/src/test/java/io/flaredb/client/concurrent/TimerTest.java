@@ -20,7 +20,7 @@ class TimerTest {
     }
 
     @Test
-    void runsNothingThatIsForgotten() {
+    void doesNotRunCancelledAction() {
         Timer timer = new Timer("test-timer");
         timer.after(TimeUnit.DAYS.toNanos(1), runs::incrementAndGet).run();
         timer.close();
@@ -28,7 +28,7 @@ class TimerTest {
     }
 
     @Test
-    void runsWhatIsLeftWhenClosed() {
+    void runsPendingActionsOnClose() {
         Timer timer = new Timer("test-timer");
         timer.after(TimeUnit.DAYS.toNanos(1), runs::incrementAndGet);
         timer.close();

@@ -14,17 +14,16 @@ class EmbeddedLoaderTest {
     @TempDir Path dataDir;
 
     @Test
-    void saysThatTheModuleIsMissing() {
+    void reportsMissingModule() {
         assertThatThrownBy(() -> FlareDb.openEmbedded(dataDir))
                 .isInstanceOf(RequestRejectedException.class)
                 .hasMessage(
-                        "an embedded FlareDB needs the module io.flaredb:rdb-embedded on the class"
-                                + " path: it is not there");
+                        "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path");
         assertThat(dataDir).isEmptyDirectory();
     }
 
     @Test
-    void saysThatJavaIsTooOld() {
+    void reportsUnsupportedJavaVersion() {
         assertThatThrownBy(() ->
                         EmbeddedLoader.open(
                                 dataDir,
@@ -32,6 +31,6 @@ class EmbeddedLoaderTest {
                                 17,
                                 getClass().getClassLoader()))
                 .isInstanceOf(RequestRejectedException.class)
-                .hasMessage("an embedded FlareDB needs Java 25 or newer: this is Java 17");
+                .hasMessage("an embedded FlareDB requires Java 25 or newer; this is Java 17");
     }
 }

@@ -16,7 +16,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** What is wrong is refused before anything is sent: there is no server here. */
+/** Invalid arguments are rejected before a request is sent. These tests run without a server. */
 class ArgumentValidatorTest {
     private static final Bytes KEY = Bytes.utf8("k");
     private static final Bytes VALUE = Bytes.utf8("v");
@@ -33,49 +33,49 @@ class ArgumentValidatorTest {
         db.close();
     }
 
-    private static void assertRefused(Runnable operation, String message) {
+    private static void assertRejected(Runnable operation, String message) {
         assertThatThrownBy(operation::run)
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessage(message);
     }
 
     @Test
-    void refusesKeysOfWrongSize() {
-        assertRefused(() -> db.raw().put(Bytes.EMPTY, VALUE), KEY_EMPTY);
-        assertRefused(() -> db.raw().get(LONG_KEY), KEY_TOO_LONG);
-        assertRefused(() -> db.raw().delete(LONG_KEY), KEY_TOO_LONG);
-        assertRefused(() -> db.raw().batchGet(List.of(KEY, LONG_KEY)), KEY_TOO_LONG);
-        assertRefused(() -> db.raw().batchPut(Map.of(LONG_KEY, VALUE)), KEY_TOO_LONG);
-        assertRefused(() -> db.cas().put(LONG_KEY, 0, VALUE), KEY_TOO_LONG);
-        assertRefused(() -> db.cas().get(Bytes.EMPTY), KEY_EMPTY);
-        assertRefused(() -> db.cas().delete(LONG_KEY, 0), KEY_TOO_LONG);
-        assertRefused(() -> db.cas().update(LONG_KEY, value -> VALUE), KEY_TOO_LONG);
+    void rejectsInvalidKeySize() {
+        assertRejected(() -> db.raw().put(Bytes.EMPTY, VALUE), KEY_EMPTY);
+        assertRejected(() -> db.raw().get(LONG_KEY), KEY_TOO_LONG);
+        assertRejected(() -> db.raw().delete(LONG_KEY), KEY_TOO_LONG);
+        assertRejected(() -> db.raw().batchGet(List.of(KEY, LONG_KEY)), KEY_TOO_LONG);
+        assertRejected(() -> db.raw().batchPut(Map.of(LONG_KEY, VALUE)), KEY_TOO_LONG);
+        assertRejected(() -> db.cas().put(LONG_KEY, 0, VALUE), KEY_TOO_LONG);
+        assertRejected(() -> db.cas().get(Bytes.EMPTY), KEY_EMPTY);
+        assertRejected(() -> db.cas().delete(LONG_KEY, 0), KEY_TOO_LONG);
+        assertRejected(() -> db.cas().update(LONG_KEY, value -> VALUE), KEY_TOO_LONG);
     }
 
     @Test
-    void refusesValuesThatAreTooLong() {
-        assertRefused(() -> db.raw().put(KEY, LONG_VALUE), VALUE_TOO_LONG);
-        assertRefused(() -> db.raw().batchPut(Map.of(KEY, LONG_VALUE)), VALUE_TOO_LONG);
-        assertRefused(() -> db.cas().put(KEY, 0, LONG_VALUE), VALUE_TOO_LONG);
+    void rejectsOversizedValue() {
+        assertRejected(() -> db.raw().put(KEY, LONG_VALUE), VALUE_TOO_LONG);
+        assertRejected(() -> db.raw().batchPut(Map.of(KEY, LONG_VALUE)), VALUE_TOO_LONG);
+        assertRejected(() -> db.cas().put(KEY, 0, LONG_VALUE), VALUE_TOO_LONG);
     }
 
     @Test
-    void refusesBatchesThatAreTooLarge() {
+    void rejectsOversizedBatch() {
         List<Bytes> keys =
                 IntStream.rangeClosed(0, 10_000).mapToObj(i -> Bytes.utf8("k" + i)).toList();
         Map<Bytes, Bytes> large = new HashMap<>();
         for (int i = 0; i < 5; i++) {
             large.put(keys.get(i), Bytes.wrap(new byte[4 * 1024 * 1024]));
         }
-        assertRefused(
+        assertRejected(
                 () -> db.raw().batchGet(keys), "batch has 10001 entries; the maximum is 10000");
-        assertRefused(
+        assertRejected(
                 () -> db.raw().batchPut(large),
                 "batch has 20971530 bytes; the maximum is 16777216");
     }
 
     @Test
-    void refusesBatchesOfSwapsThatAreWrong() {
+    void rejectsInvalidCasBatch() {
         CasOperation swap = CasOperation.swap(KEY, 0, VALUE);
         List<CasOperation> many =
                 IntStream.rangeClosed(0, 1_000)
@@ -87,48 +87,50 @@ class ArgumentValidatorTest {
                                 CasOperation.swap(
                                         check.key(), 0, Bytes.wrap(new byte[4 * 1024 * 1024])))
                         .toList();
-        assertRefused(
+        assertRejected(
                 () -> db.cas().batch(List.of()),
                 "batch is empty; it must have between 1 and 1000 operations");
-        assertRefused(() -> db.cas().batch(many), "batch has 1001 operations; the maximum is 1000");
-        assertRefused(
+        assertRejected(
+                () -> db.cas().batch(many), "batch has 1001 operations; the maximum is 1000");
+        assertRejected(
                 () -> db.cas().batch(large), "batch has 20971530 bytes; the maximum is 16777216");
-        assertRefused(
+        assertRejected(
                 () -> db.cas().batch(List.of(swap, CasOperation.delete(KEY, 7))),
-                "batch has key \"k\" twice: allowed is one operation for each key");
-        assertRefused(
+                "batch contains key \"k\" twice; use one operation per key");
+        assertRejected(
                 () -> db.cas().batch(List.of(swap, CasOperation.check(LONG_KEY, 7))), KEY_TOO_LONG);
-        assertRefused(
+        assertRejected(
                 () -> db.cas().batch(List.of(CasOperation.swap(KEY, 7, LONG_VALUE))),
                 VALUE_TOO_LONG);
     }
 
     @Test
-    void refusesNumbersOutOfRange() {
-        assertRefused(
+    void rejectsLimitOrCountOutOfRange() {
+        assertRejected(
                 () -> db.raw().scan(KeyRange.ALL, -1), "limit is -1; it must not be negative");
-        assertRefused(
+        assertRejected(
                 () -> db.cas().scan(KeyRange.ALL, -1), "limit is -1; it must not be negative");
-        assertRefused(
+        assertRejected(
                 () -> db.raw().scan(KeyRange.ALL, ScanOptions.DEFAULT.withLimit(-1)),
                 "limit is -1; it must not be negative");
-        assertRefused(() -> db.tso().next(0), "count is 0: allowed are 1 to 262144");
-        assertRefused(() -> db.tso().next(262_145), "count is 262145: allowed are 1 to 262144");
+        assertRejected(() -> db.tso().next(0), "count is 0; it must be between 1 and 262144");
+        assertRejected(
+                () -> db.tso().next(262_145), "count is 262145; it must be between 1 and 262144");
     }
 
     @Test
-    void refusesBoundsThatNoKeyReaches() {
+    void rejectsOversizedRangeBound() {
         Bytes farTooLong = LONG_KEY.next();
-        assertRefused(
+        assertRejected(
                 () -> db.raw().scan(new KeyRange(farTooLong, Bytes.EMPTY), 1),
-                "start key is 4098 bytes: allowed are at most 4097");
-        assertRefused(
+                "start key is 4098 bytes; the maximum is 4097");
+        assertRejected(
                 () -> db.cas().scan(new KeyRange(KEY, farTooLong)).forEach(entry -> {}),
-                "end key is 4098 bytes: allowed are at most 4097");
+                "end key is 4098 bytes; the maximum is 4097");
     }
 
     @Test
-    void throwsNothingWhereThereIsAFuture() {
+    void asyncMethodFailsFutureInsteadOfThrowing() {
         assertThat(db.raw().async().put(Bytes.EMPTY, VALUE))
                 .isCompletedExceptionally()
                 .failsWithin(java.time.Duration.ZERO)
@@ -138,7 +140,7 @@ class ArgumentValidatorTest {
     }
 
     @Test
-    void asksNobodyForNothing() {
+    void sendsNoRequestForEmptyOperation() {
         assertThat(db.raw().batchGet(List.of())).isEmpty();
         db.raw().batchPut(Map.of());
         assertThat(db.raw().scan(KeyRange.ALL, 0)).isEmpty();

@@ -26,9 +26,9 @@ class AsyncCasClientTest {
     private static final FlareDbOptions OPTIONS = FlareDbOptions.defaults();
 
     @Test
-    void anUpdateWhoseFunctionNobodyRunsFailsAsOneThatWroteNothing() {
+    void updateFailsAsUnavailableWhenExecutorRejectsFunction() {
         try (Timer timer = new Timer("test-timer")) {
-            AsyncCasClient view =
+            AsyncCasClient client =
                     new AsyncCasClient(
                             new EmptyStore(),
                             OperationRunner.direct(OPTIONS, new OperationRunner.Lifecycle(OPTIONS)),
@@ -38,7 +38,7 @@ class AsyncCasClientTest {
                                 throw new RejectedExecutionException("the pool is full");
                             });
 
-            assertThatThrownBy(view.update(Bytes.utf8("k"), value -> Bytes.utf8("v"))::join)
+            assertThatThrownBy(client.update(Bytes.utf8("k"), value -> Bytes.utf8("v"))::join)
                     .cause()
                     .isInstanceOf(UnavailableException.class)
                     .hasMessage(

@@ -25,22 +25,22 @@ class CasRetryLoopTest {
     private static final Bytes KEY = Bytes.utf8("k");
     private static final Bytes VALUE = Bytes.utf8("v");
 
-    private static CasRetryLoop patient(
+    private static CasRetryLoop newLoop(
             CasRetryLoop.KeyAccess backend,
             Timer timer,
-            Executor functionThread,
+            Executor functionExecutor,
             Function<Optional<Bytes>, Bytes> change) {
         return new CasRetryLoop(
                 backend,
                 timer,
-                functionThread,
+                functionExecutor,
                 KEY,
                 change,
                 Deadline.after(Duration.ofSeconds(30)));
     }
 
     @Test
-    void givesUpWhereOthersAreAlwaysFaster() {
+    void timesOutWhenEveryAttemptConflicts() {
         try (Timer timer = new Timer("test-timer")) {
             CompletableFuture<VersionedValue> update =
                     new CasRetryLoop(
@@ -56,18 +56,18 @@ class CasRetryLoopTest {
                     .cause()
                     .isInstanceOf(UnavailableException.class)
                     .hasMessageMatching(
-                            "key \"k\" was changed by others before each of \\d+ attempts to"
-                                    + " update it \\(gave up after 100 ms\\)");
+                            "key \"k\" was modified concurrently during all \\d+"
+                                    + " update attempts \\(gave up after 100 ms\\)");
         }
     }
 
     @Test
-    void runsNoFunctionAgainThatMayHaveWrittenSomethingItself() {
+    void doesNotRerunFunctionWhoseOwnWriteHasUnknownOutcome() {
         AtomicInteger runs = new AtomicInteger();
         try (Timer timer = new Timer("test-timer")) {
             CompletableFuture<VersionedValue> update =
-                    patient(
-                                    new ChangedWhilePausing(),
+                    newLoop(
+                                    new ChangedDuringBackoff(),
                                     timer,
                                     Runnable::run,
                                     value -> {
@@ -82,10 +82,10 @@ class CasRetryLoopTest {
     }
 
     @Test
-    void swapsOnWhatIsThereAfterThePause() {
+    void readsKeyAgainAfterBackoff() {
         try (Timer timer = new Timer("test-timer")) {
             CompletableFuture<VersionedValue> update =
-                    patient(new ChangedWhilePausing(), timer, Runnable::run, value -> VALUE)
+                    newLoop(new ChangedDuringBackoff(), timer, Runnable::run, value -> VALUE)
                             .run(null);
 
             assertThat(update.join()).isEqualTo(new VersionedValue(4, VALUE));
@@ -93,10 +93,10 @@ class CasRetryLoopTest {
     }
 
     @Test
-    void readsAgainWhereTheFunctionRunsNotOnTheTimer() {
-        ChangedWhilePausing backend = new ChangedWhilePausing();
+    void readsAgainOnFunctionExecutorInsteadOfTimerThread() {
+        ChangedDuringBackoff backend = new ChangedDuringBackoff();
         try (Timer timer = new Timer("test-timer")) {
-            patient(backend, timer, task -> new Thread(task, "function").start(), value -> VALUE)
+            newLoop(backend, timer, task -> new Thread(task, "function").start(), value -> VALUE)
                     .run(null)
                     .join();
 
@@ -106,12 +106,12 @@ class CasRetryLoopTest {
     }
 
     @Test
-    void endsWhenNobodyRunsTheFunctionAnyMore() {
+    void failsWhenExecutorRejectsRetry() {
         AtomicInteger tasks = new AtomicInteger();
         try (Timer timer = new Timer("test-timer")) {
             CompletableFuture<VersionedValue> update =
-                    patient(
-                                    new ChangedWhilePausing(),
+                    newLoop(
+                                    new ChangedDuringBackoff(),
                                     timer,
                                     task -> {
                                         if (tasks.getAndIncrement() > 0) {
@@ -126,8 +126,11 @@ class CasRetryLoopTest {
         }
     }
 
-    /** A key that someone else changes just before the first swap, and right after its conflict. */
-    private static final class ChangedWhilePausing implements CasRetryLoop.KeyAccess {
+    /**
+     * A key that another client changes just before the first compare-and-swap and just after its
+     * conflict.
+     */
+    private static final class ChangedDuringBackoff implements CasRetryLoop.KeyAccess {
         private long version = 1;
         private boolean raced;
         private final List<String> readers = new CopyOnWriteArrayList<>();
@@ -156,7 +159,7 @@ class CasRetryLoopTest {
         }
     }
 
-    /** A key that someone else changes just before each swap. */
+    /** A key that another client changes just before every compare-and-swap. */
     private static final class AlwaysInConflict implements CasRetryLoop.KeyAccess {
         private long version = 1;
 

@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** No operation is left without an end, and none keeps its place after it. */
+/** Every operation completes and releases its in-flight permit. */
 class OperationRunnerTest {
     private static final FlareDbOptions ONE_AT_A_TIME =
             FlareDbOptions.defaults().withMaxInFlight(1);
@@ -22,13 +22,13 @@ class OperationRunnerTest {
             if (failure == OutOfMemoryError.class) {
                 throw new OutOfMemoryError("unable to create native thread");
             }
-            throw new IllegalStateException("the pool is gone");
+            throw new IllegalStateException("the pool is shut down");
         };
     }
 
     @ParameterizedTest
     @ValueSource(classes = {IllegalStateException.class, OutOfMemoryError.class})
-    void completesAFutureWhoseExecutorFails(Class<? extends Throwable> failure) {
+    void completesFutureWhenExecutorFails(Class<? extends Throwable> failure) {
         FlareDbOptions options = FlareDbOptions.defaults().withExecutor(failing(failure));
         CompletableFuture<String> running = new CompletableFuture<>();
         CompletableFuture<String> result =
@@ -42,30 +42,30 @@ class OperationRunnerTest {
 
     @ParameterizedTest
     @ValueSource(classes = {IllegalStateException.class, OutOfMemoryError.class})
-    void resolvesAWriteWhereTheExecutorFails(Class<? extends Throwable> failure) {
-        CompletableFuture<WriteOutcome> answer = new CompletableFuture<>();
+    void resolvesWriteWhenExecutorFails(Class<? extends Throwable> failure) {
+        CompletableFuture<WriteOutcome> outcome = new CompletableFuture<>();
         OutcomeUnknownException unknown =
-                new OutcomeUnknownException("sent", null, () -> answer)
+                new OutcomeUnknownException("sent", null, () -> outcome)
                         .withExecutor(failing(failure));
         CompletableFuture<WriteOutcome> resolved = unknown.resolveAsync();
 
-        answer.complete(new WriteOutcome.NotApplied());
+        outcome.complete(new WriteOutcome.NotApplied());
 
         assertThat(resolved.join()).isEqualTo(new WriteOutcome.NotApplied());
     }
 
     @Test
-    void givesThePlaceBackWhereAnErrorIsThrown() {
-        OperationRunner calls =
+    void releasesPermitWhenOperationThrowsError() {
+        OperationRunner runner =
                 OperationRunner.direct(ONE_AT_A_TIME, new OperationRunner.Lifecycle(ONE_AT_A_TIME));
 
         assertThatThrownBy(() ->
-                        calls.start(deadline -> {
+                        runner.start(deadline -> {
                             throw new StackOverflowError();
                         }))
                 .isInstanceOf(StackOverflowError.class);
 
-        assertThat(calls.start(deadline -> CompletableFuture.completedFuture("done")))
+        assertThat(runner.start(deadline -> CompletableFuture.completedFuture("done")))
                 .isCompletedWithValue("done");
     }
 }

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 
 class PerKeyUpdateQueueTest {
     private static final Bytes KEY = Bytes.utf8("k");
-    private static final Duration SOON = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final Duration LONG = Duration.ofMinutes(10);
 
     private final Timer timer = new Timer("test-timer");
@@ -41,7 +41,7 @@ class PerKeyUpdateQueueTest {
     }
 
     @Test
-    void followEachOtherAndReadOnlyOnce() {
+    void runsUpdatesInOrderWithOneRead() {
         PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer, LONG);
         var first = append(updates, "a");
         var second = append(updates, "b");
@@ -59,33 +59,37 @@ class PerKeyUpdateQueueTest {
     }
 
     @Test
-    void readAnewAfterOneThatHasFailed() {
+    void readsAgainAfterPredecessorFails() {
         PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer, LONG);
         var first = append(updates, "a");
         var second = append(updates, "b");
-        backend.swaps.get(0).answer.completeExceptionally(new RequestRejectedException("full"));
+        backend.swaps.get(0).result.completeExceptionally(new RequestRejectedException("full"));
         await().until(() -> backend.swaps.size() == 2);
         backend.swaps.get(1).succeed();
 
         assertThat(first).isCompletedExceptionally();
-        assertThat(second).succeedsWithin(SOON).isEqualTo(new VersionedValue(1, Bytes.utf8("b")));
+        assertThat(second)
+                .succeedsWithin(TIMEOUT)
+                .isEqualTo(new VersionedValue(1, Bytes.utf8("b")));
         assertThat(backend.reads).hasValue(2);
     }
 
     @Test
-    void doNotWaitForOneThatTakesLong() {
+    void doesNotWaitForSlowPredecessor() {
         PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer, Duration.ofMillis(1));
         var first = append(updates, "a");
         var second = append(updates, "b");
         await().until(() -> backend.swaps.size() == 2);
         backend.swaps.get(1).succeed();
 
-        assertThat(second).succeedsWithin(SOON).isEqualTo(new VersionedValue(1, Bytes.utf8("b")));
+        assertThat(second)
+                .succeedsWithin(TIMEOUT)
+                .isEqualTo(new VersionedValue(1, Bytes.utf8("b")));
         assertThat(first).isNotDone();
     }
 
     @Test
-    void failOnlyForWhatWasRead() {
+    void rerunsFailedFunctionWithFreshValue() {
         PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer, LONG);
         var first = append(updates, "a");
         var ifAbsent =
@@ -94,7 +98,8 @@ class PerKeyUpdateQueueTest {
                         Runnable::run,
                         KEY,
                         value -> {
-                            assertThat(value).isEmpty(); // deleted before the first was answered
+                            // deleted before the first update completed
+                            assertThat(value).isEmpty();
                             return Bytes.utf8("b");
                         },
                         Deadline.after(LONG));
@@ -106,24 +111,24 @@ class PerKeyUpdateQueueTest {
     }
 
     @Test
-    void haveNoTurnsOnceTheyHaveEnded() {
+    void doesNotReuseValueAfterQueueIsEmpty() {
         PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer, LONG);
         for (int i = 0; i < 2; i++) {
-            var alone = append(updates, "a");
+            var update = append(updates, "a");
             backend.swaps.get(i).succeed();
-            assertThat(alone).isCompleted();
+            assertThat(update).isCompleted();
         }
-        assertThat(backend.reads).hasValue(2); // the key may have changed since
+        assertThat(backend.reads).hasValue(2); // the key may have changed in between
     }
 
-    /** A key whose swaps end when the test says so. */
+    /** A key whose compare-and-swaps are completed by the test. */
     private static final class SlowBackend implements CasRetryLoop.KeyAccess {
         private final AtomicInteger reads = new AtomicInteger();
         private final List<Swap> swaps = new CopyOnWriteArrayList<>();
 
-        private record Swap(long expectedVersion, CompletableFuture<CasResult> answer) {
+        private record Swap(long expectedVersion, CompletableFuture<CasResult> result) {
             void succeed() {
-                answer.complete(new CasResult.Swapped(expectedVersion + 1));
+                result.complete(new CasResult.Swapped(expectedVersion + 1));
             }
         }
 
@@ -138,7 +143,7 @@ class PerKeyUpdateQueueTest {
                 Bytes key, long expectedVersion, Bytes value, Deadline deadline) {
             Swap swap = new Swap(expectedVersion, new CompletableFuture<>());
             swaps.add(swap);
-            return swap.answer();
+            return swap.result();
         }
     }
 }

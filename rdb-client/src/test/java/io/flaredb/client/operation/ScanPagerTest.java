@@ -19,24 +19,24 @@ class ScanPagerTest {
     private static final int PAGES = 100_000;
     private static final KeyRange REST = new KeyRange(Bytes.utf8("k"), Bytes.EMPTY);
 
-    private final Deadline later = Deadline.after(Duration.ofSeconds(60));
+    private final Deadline distantDeadline = Deadline.after(Duration.ofSeconds(60));
     private int pages;
 
-    /** Page after page of one entry, its number. */
+    /** Returns the next page, whose only entry is its page number. */
     private Page<Integer> nextPage() {
         pages++;
         return new Page<>(List.of(pages), pages < PAGES ? REST : null);
     }
 
     @Test
-    void putsManyPagesTogetherThatAreThereAtOnce() {
+    void collectsManyCompletedPagesWithoutStackOverflow() {
         List<Integer> found =
                 ScanPager.<Integer>all(
                                 (range, limit, deadline) ->
                                         CompletableFuture.completedFuture(nextPage()),
                                 KeyRange.ALL,
                                 Integer.MAX_VALUE,
-                                later)
+                                distantDeadline)
                         .join();
 
         assertThat(found).hasSize(PAGES).isSorted();
@@ -61,20 +61,20 @@ class ScanPagerTest {
                                         CompletableFuture.supplyAsync(this::nextPage),
                                 KeyRange.ALL,
                                 3,
-                                later)
+                                distantDeadline)
                         .join();
 
         assertThat(found).containsExactly(1, 2, 3);
     }
 
-    /** Iterates over pages that are as large as asked, and of which there is always a next one. */
-    private List<Integer> asked(long limit) {
-        List<Integer> asked = new ArrayList<>();
+    /** Iterates over an endless range of full pages, and returns the requested page sizes. */
+    private List<Integer> requestedPageSizes(long limit) {
+        List<Integer> requestedPageSizes = new ArrayList<>();
         Iterator<Integer> found =
                 new ScanPager.PagingIterator<>(
-                        (range, most) -> {
-                            asked.add(most);
-                            return new Page<>(Collections.nCopies(most, 0), REST);
+                        (range, pageLimit) -> {
+                            requestedPageSizes.add(pageLimit);
+                            return new Page<>(Collections.nCopies(pageLimit, 0), REST);
                         },
                         KeyRange.ALL,
                         limit);
@@ -83,22 +83,22 @@ class ScanPagerTest {
             count++;
         }
         assertThat(count).isEqualTo(limit);
-        return asked;
+        return requestedPageSizes;
     }
 
     @Test
-    void asksForNoMoreThanIsWanted() {
-        assertThat(asked(0)).containsExactly(0);
-        assertThat(asked(1)).containsExactly(1);
-        assertThat(asked(1_000)).containsExactly(1_000);
-        assertThat(asked(2_500)).containsExactly(1_000, 1_000, 500);
+    void requestsNoMoreThanRemainingLimit() {
+        assertThat(requestedPageSizes(0)).containsExactly(0);
+        assertThat(requestedPageSizes(1)).containsExactly(1);
+        assertThat(requestedPageSizes(1_000)).containsExactly(1_000);
+        assertThat(requestedPageSizes(2_500)).containsExactly(1_000, 1_000, 500);
     }
 
     @Test
-    void readsNoPageBeforeItsFirstEntryIsAskedFor() {
+    void readsPagesLazily() {
         Iterator<Integer> entries =
                 new ScanPager.PagingIterator<>(
-                        (range, most) -> nextPage(), KeyRange.ALL, Long.MAX_VALUE);
+                        (range, pageLimit) -> nextPage(), KeyRange.ALL, Long.MAX_VALUE);
 
         assertThat(entries.next()).isEqualTo(1);
         assertThat(pages).isEqualTo(1);

@@ -37,13 +37,13 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 
-/** The placement driver is needed for what is not known yet, and for nothing else. */
+/** The client needs the placement driver only for metadata that it has not cached. */
 class PlacementDriverUnavailableTest extends SingleStoreFixture {
     @Test
-    void namesThePlacementDriverThatCannotBeReached() {
-        placementServer.goAway();
+    void reportsUnreachablePlacementDriver() {
+        placementServer.stop();
 
-        assertThatThrownBy(() -> impatient().raw().get(KEY))
+        assertThatThrownBy(() -> shortTimeoutClient().raw().get(KEY))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage(
                         "placement driver at "
@@ -53,36 +53,36 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     }
 
     @Test
-    void namesTheHostThatIsUnknown() {
-        try (FlareDb lost = FlareDb.connect("no-such-host.invalid:2379", IMPATIENT)) {
-            assertThatThrownBy(() -> lost.cluster().clusterId())
+    void reportsUnknownHost() {
+        try (FlareDb client = FlareDb.connect("no-such-host.invalid:2379", SHORT_TIMEOUT)) {
+            assertThatThrownBy(() -> client.cluster().clusterId())
                     .isInstanceOf(UnavailableException.class)
                     .hasMessageStartingWith("placement driver at no-such-host.invalid:2379");
         }
     }
 
     @Test
-    void saysThatGarbageIsNoPlacementDriver() throws Exception {
+    void reportsNonGrpcServerAsUnavailable() throws Exception {
         try (ServerSocket garbage = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
-            Thread talker = new Thread(() -> talkGarbage(garbage));
-            talker.start();
+            Thread serverThread = new Thread(() -> sendGarbage(garbage));
+            serverThread.start();
             String address = "127.0.0.1:" + garbage.getLocalPort();
-            try (FlareDb lost = FlareDb.connect(address, IMPATIENT)) {
-                assertThatThrownBy(() -> lost.cluster().clusterId())
+            try (FlareDb client = FlareDb.connect(address, SHORT_TIMEOUT)) {
+                assertThatThrownBy(() -> client.cluster().clusterId())
                         .isInstanceOf(UnavailableException.class)
                         .hasMessageStartingWith("placement driver at " + address);
             }
             garbage.close();
-            talker.join();
+            serverThread.join();
         }
     }
 
-    private static void talkGarbage(ServerSocket listening) {
+    private static void sendGarbage(ServerSocket listening) {
         while (!listening.isClosed()) {
             try (Socket socket = listening.accept()) {
                 socket.getOutputStream().write("SSH-2.0-OpenSSH_9.2\r\n".getBytes(US_ASCII));
             } catch (IOException e) {
-                // either side has hung up
+                // either side has closed the connection
             }
         }
     }
@@ -113,18 +113,18 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     }
 
     @Test
-    void saysThatTheClusterHasNoStore() {
+    void reportsClusterWithoutStores() {
         placement.routes = List.of();
 
-        assertThatThrownBy(() -> impatient().raw().get(KEY))
+        assertThatThrownBy(() -> shortTimeoutClient().raw().get(KEY))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage("cluster 77 has no store yet (gave up after 3 s)");
     }
 
     @Test
-    void goesOnWithoutIt() {
+    void usesCachedRoutesWhilePlacementDriverIsDown() {
         db.raw().put(KEY, VALUE);
-        placementServer.goAway();
+        placementServer.stop();
 
         db.raw().put(KEY, Bytes.utf8("w"));
         assertThat(db.raw().get(KEY)).contains(Bytes.utf8("w"));
@@ -132,19 +132,19 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     }
 
     @Test
-    void keepsTheRouteWhenTheStoreFailsTheReadAndNobodyKnowsBetter() {
+    void keepsRouteWhenReadFailsAndPlacementDriverIsDown() {
         db.raw().put(KEY, VALUE);
-        placementServer.goAway();
+        placementServer.stop();
         store.then(new Step.Fail(Status.UNAVAILABLE), new Step.Fail(Status.UNAVAILABLE));
 
         assertThat(db.raw().get(KEY)).contains(VALUE);
     }
 
     @Test
-    void blamesTheStoreWhereBothAreAway() {
-        impatient().raw().put(KEY, VALUE);
-        placementServer.goAway();
-        storeServer.goAway();
+    void reportsStoreFailureWhenBothAreDown() {
+        shortTimeoutClient().raw().put(KEY, VALUE);
+        placementServer.stop();
+        storeServer.stop();
 
         for (int i = 0; i < 3; i++) {
             assertThatThrownBy(() -> db.raw().get(KEY))
@@ -154,9 +154,9 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     }
 
     @Test
-    void findsAStoreThatCameBackElsewhere() {
+    void findsStoreRestartedAtNewAddress() {
         db.raw().put(KEY, VALUE);
-        storeServer.goAway();
+        storeServer.stop();
         try (ScriptedServer elsewhere = ScriptedServer.start(store)) {
             placement.everythingOn(elsewhere.address());
 
@@ -165,8 +165,8 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     }
 
     @Test
-    void looksUpOnceForAllWhoMissTheSameRegion() {
-        db.tso().next(); // it is connected: the look-up is not slow for that, and made again
+    void coalescesConcurrentLookups() {
+        db.tso().next(); // connect first, so that the lookup is not slow enough to be retried
         List<CompletableFuture<Optional<Bytes>>> gets =
                 java.util.stream.IntStream.range(0, 100)
                         .mapToObj(i -> db.raw().async().get(Bytes.utf8("key" + i)))
@@ -177,55 +177,57 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     }
 
     @Test
-    void joinsALookUpForNoLongerThanItsOwnTimeout() {
+    void waitsForSharedRouteLookupOnlyUntilOwnDeadline() {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 RetryLoop retry = new RetryLoop(timer)) {
             PlacementClient driver = driver(channels, retry);
             driver.clusterId(Deadline.after(Duration.ofSeconds(30))).join();
-            RegionLocator router = new RegionLocator(driver, new StoreHealth());
+            RegionLocator locator = new RegionLocator(driver, new StoreHealth());
             placement.hangs = () -> true;
-            router.find(KEY, Deadline.after(Duration.ofDays(1))); // waits a second at a time
+            // each lookup waits for one second
+            locator.find(KEY, Deadline.after(Duration.ofDays(1)));
 
-            assertThatThrownBy(router.find(KEY, Deadline.after(Duration.ofMillis(50)))::join)
+            assertThatThrownBy(locator.find(KEY, Deadline.after(Duration.ofMillis(50)))::join)
                     .cause()
                     .isInstanceOf(RetryableException.class)
-                    .hasMessage(driver.name() + " has not answered")
-                    .hasCauseInstanceOf(TimeoutException.class); // of its own, not of the other
+                    .hasMessage(driver.name() + " has not responded")
+                    // its own timeout, not that of the shared lookup
+                    .hasCauseInstanceOf(TimeoutException.class);
         }
     }
 
     @Test
-    void joinsAQuestionForTheClusterForNoLongerThanItsOwnTimeout() {
+    void waitsForSharedClusterIdLookupOnlyUntilOwnDeadline() {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 RetryLoop retry = new RetryLoop(timer)) {
             PlacementClient driver = driver(channels, retry);
             placement.hangs = () -> true;
-            var patient = driver.clusterId(Deadline.after(Duration.ofDays(1)));
+            var longRunning = driver.clusterId(Deadline.after(Duration.ofDays(1)));
 
             var other = driver.route(KEY, Deadline.after(Duration.ofMillis(50)));
 
             assertThat(other)
                     .failsWithin(Duration.ofSeconds(10))
-                    .withThrowableOfType(ExecutionException.class); // it has ended
-            assertThat(patient).isNotDone();
+                    .withThrowableOfType(ExecutionException.class); // it has failed
+            assertThat(longRunning).isNotDone();
         }
     }
 
     @Test
-    void asksAgainOverANewConnectionWhereNoAnswerComes() {
-        for (Function<FlareDb, Object> question :
+    void retriesOnNewConnectionAfterTimeout() {
+        for (Function<FlareDb, Object> query :
                 List.<Function<FlareDb, Object>>of(
-                        own -> own.cluster().clusterId(),
-                        own -> own.cluster().stores(),
-                        own -> own.cluster().regions())) {
-            try (FlareDb own = connect(FlareDbOptions.defaults())) {
-                own.tso().next(); // it is connected
-                int dead = placementServer.connections.get();
-                placement.hangs = () -> placementServer.connections.get() == dead;
+                        client -> client.cluster().clusterId(),
+                        client -> client.cluster().stores(),
+                        client -> client.cluster().regions())) {
+            try (FlareDb client = connect(FlareDbOptions.defaults())) {
+                client.tso().next(); // opens the connection
+                int deadConnection = placementServer.connections.get();
+                placement.hangs = () -> placementServer.connections.get() == deadConnection;
 
-                assertThat(question.apply(own)).isNotNull();
+                assertThat(query.apply(client)).isNotNull();
             }
         }
     }
@@ -235,10 +237,10 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     }
 
     @Test
-    void refusesToGoOnWithAnotherCluster() {
+    void rejectsDifferentCluster() {
         db.raw().put(KEY, VALUE);
         placement.clusterId = 78;
-        storeServer.goAway(); // so that it asks again
+        storeServer.stop(); // forces another lookup
 
         assertThatThrownBy(() -> db.raw().get(KEY))
                 .isInstanceOf(RequestRejectedException.class)
@@ -248,12 +250,12 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
                 .hasMessage(
                         "placement driver at "
                                 + placementServer.address()
-                                + " belongs to cluster 78: this client works with cluster 77");
+                                + " belongs to cluster 78, but this client is bound to cluster 77");
     }
 
-    /** One that was started before its disk was there has begun a new one. */
+    /** A placement driver that starts before its disk is mounted creates a new, empty cluster. */
     @Test
-    void goesOnWithAnotherClusterIfTheFirstHadNothing() {
+    void acceptsDifferentClusterIfFirstWasEmpty() {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 RetryLoop retry = new RetryLoop(timer)) {
@@ -274,7 +276,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     }
 
     @Test
-    void refusesToGoOnWithAnotherClusterAlsoWhereARegionWasAskedForByNumber() {
+    void rejectsDifferentClusterAfterLookupByRegionId() {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 RetryLoop retry = new RetryLoop(timer)) {
@@ -289,12 +291,12 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
     }
 
     @Test
-    void saysThatTheAddressIsNotAPlacementDrivers() {
-        try (FlareDb confused = FlareDb.connect(storeServer.address(), PATIENT)) {
-            assertThatThrownBy(() -> confused.raw().get(KEY))
+    void reportsAddressThatIsNotAPlacementDriver() {
+        try (FlareDb client = FlareDb.connect(storeServer.address(), LONG_TIMEOUT)) {
+            assertThatThrownBy(() -> client.raw().get(KEY))
                     .isInstanceOf(RequestRejectedException.class)
                     .hasMessageContaining("placement driver at " + storeServer.address())
-                    .hasMessageContaining("is it another kind of server");
+                    .hasMessageContaining("may be another kind of server");
         }
     }
 

@@ -1,6 +1,6 @@
 package io.flaredb.client.pd;
 
-import static io.flaredb.client.scripted.ScriptedPlacement.timestamps;
+import static io.flaredb.client.scripted.ScriptedPlacementDriver.timestamps;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -34,7 +34,7 @@ import org.junit.jupiter.api.Test;
 
 class TimestampStreamTest extends SingleStoreFixture {
     @Test
-    void givesTimestampsThatGrow() {
+    void returnsIncreasingTimestamps() {
         long last = 0;
         for (int i = 0; i < 100; i++) {
             TimestampRange range = db.tso().next(1 + i % 3);
@@ -45,20 +45,20 @@ class TimestampStreamTest extends SingleStoreFixture {
     }
 
     @Test
-    void asksForAllWaitingCallersTogether() {
+    void batchesWaitingCallers() {
         List<TimestampRange> ranges =
-                behindAFirstCaller(tso -> IntStream.range(0, 50).mapToObj(i -> tso.next(2)));
+                queueBehindFirstCall(tso -> IntStream.range(0, 50).mapToObj(i -> tso.next(2)));
 
-        for (int i = 1; i < ranges.size(); i++) { // in the order they came
+        for (int i = 1; i < ranges.size(); i++) { // in arrival order
             assertThat(ranges.get(i).first()).isEqualTo(ranges.get(i - 1).last() + 1);
         }
         assertThat(placement.timestampCounts).containsExactly(1, 100);
     }
 
     @Test
-    void asksTogetherForAllWhoAskAgainWhenTheyAreAnswered() {
+    void batchesCallsStartedByDependentStages() {
         List<TimestampRange> ranges =
-                behindAFirstCaller(tso ->
+                queueBehindFirstCall(tso ->
                         IntStream.range(0, 50)
                                 .mapToObj(i -> tso.next().thenCompose(timestamp -> tso.next(1))));
 
@@ -69,49 +69,49 @@ class TimestampStreamTest extends SingleStoreFixture {
     }
 
     @Test
-    void asksForNoMoreThanOneMessageMayHold() {
-        behindAFirstCaller(
+    void limitsTimestampsPerRequest() {
+        queueBehindFirstCall(
                 tso -> IntStream.of(Tso.MAX_COUNT, Tso.MAX_COUNT - 1, 1).mapToObj(tso::next));
 
         assertThat(placement.timestampCounts).containsExactly(1, Tso.MAX_COUNT, Tso.MAX_COUNT);
     }
 
     /**
-     * Lets callers come while the answer to a first one is held back. All is done again if the
-     * client has given up its stream, as it rightly does when the machine pauses for a second.
+     * Starts calls while the response to a first call is delayed. Repeats if the client has
+     * replaced its stream, which it correctly does when the machine pauses for a second.
      *
-     * @return what the first one got, then what the others did
+     * @return the first call's timestamps, followed by those of the other calls
      */
-    private List<TimestampRange> behindAFirstCaller(
+    private List<TimestampRange> queueBehindFirstCall(
             Function<AsyncTso, Stream<CompletableFuture<TimestampRange>>> others) {
-        return await().atMost(PATIENT.timeout())
+        return await().atMost(LONG_TIMEOUT.timeout())
                 .until(
-                        () -> onceBehindAFirstCaller(others),
+                        () -> queueBehindFirstCallOnce(others),
                         ranges -> placement.openedStreams.get() == 1);
     }
 
-    private List<TimestampRange> onceBehindAFirstCaller(
+    private List<TimestampRange> queueBehindFirstCallOnce(
             Function<AsyncTso, Stream<CompletableFuture<TimestampRange>>> others) {
         placement.openedStreams.set(0);
         placement.timestampCounts.clear();
-        CountDownLatch letGo = new CountDownLatch(1);
+        CountDownLatch release = new CountDownLatch(1);
         placement.timestamps =
                 request -> {
-                    awaitUninterruptibly(letGo);
-                    return placement.grow(request);
+                    awaitUninterruptibly(release);
+                    return placement.allocate(request);
                 };
-        try (FlareDb direct = connect(PATIENT.withExecutor(Runnable::run))) {
+        try (FlareDb direct = connect(LONG_TIMEOUT.withExecutor(Runnable::run))) {
             AsyncTso tso = direct.tso().async();
             CompletableFuture<TimestampRange> first = tso.next(1);
             await().until(() -> !placement.timestampCounts.isEmpty());
             var calls = Stream.concat(Stream.of(first), others.apply(tso)).toList();
-            letGo.countDown();
+            release.countDown();
             return calls.stream().map(CompletableFuture::join).toList();
         }
     }
 
     @Test
-    void failsLoudlyWhenTimestampsDoNotGrow() {
+    void reportsCorruptionWhenTimestampsDoNotIncrease() {
         placement.timestamps = request -> timestamps(5_000, request.getCount());
         assertThat(db.tso().next(10).last()).isEqualTo(5_009);
         placement.timestamps = request -> timestamps(5_009, request.getCount());
@@ -121,7 +121,7 @@ class TimestampStreamTest extends SingleStoreFixture {
                 .hasMessage(
                         "placement driver at "
                                 + placementServer.address()
-                                + " sent timestamp 5009 after 5009: timestamps must grow");
+                                + " returned timestamp 5009 after 5009; timestamps must increase");
     }
 
     @Test
@@ -134,23 +134,23 @@ class TimestampStreamTest extends SingleStoreFixture {
     }
 
     @Test
-    void failsLoudlyWhenItGetsFewerThanItAskedFor() {
+    void reportsCorruptionWhenResponseHasTooFewTimestamps() {
         placement.timestamps = request -> timestamps(5_000, request.getCount() - 1);
 
         assertThatThrownBy(() -> db.tso().next(3))
                 .isInstanceOf(CorruptionException.class)
-                .hasMessageContaining("was asked for 3 timestamps and sent 2");
+                .hasMessageContaining("received a request for 3 timestamps but returned 2");
     }
 
     @Test
-    void asksAgainWhenTheStreamBreaks() {
+    void retriesWhenStreamFails() {
         AtomicInteger failures = new AtomicInteger(3);
         placement.timestamps =
                 request -> {
                     if (failures.getAndDecrement() > 0) {
                         throw Status.UNAVAILABLE.asRuntimeException();
                     }
-                    return placement.grow(request);
+                    return placement.allocate(request);
                 };
 
         assertThat(db.tso().next()).isPositive();
@@ -158,37 +158,38 @@ class TimestampStreamTest extends SingleStoreFixture {
     }
 
     @Test
-    void growsOnOverARestartOfThePlacementDriver() {
+    void timestampsIncreaseAcrossPlacementDriverRestart() {
         long before = db.tso().next();
-        placementServer.goAway();
-        placementServer.comeBack();
+        placementServer.stop();
+        placementServer.restart();
 
         assertThat(db.tso().next()).isGreaterThan(before);
     }
 
     @Test
-    void givesUpOnAPlacementDriverThatDoesNotAnswer() {
+    void timesOutWhenPlacementDriverDoesNotRespond() {
         placement.timestamps = request -> null;
 
-        assertThatThrownBy(() -> impatient().tso().next())
+        assertThatThrownBy(() -> shortTimeoutClient().tso().next())
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage(
                         "placement driver at "
                                 + placementServer.address()
-                                + " has not answered (gave up after 3 s)");
-        placement.timestamps = placement::grow;
+                                + " has not responded (gave up after 3 s)");
+        placement.timestamps = placement::allocate;
         assertThat(db.tso().next()).isPositive(); // on a new stream
     }
 
     @Test
-    void goesOnOverANewConnectionAfterACallThatHadNoAnswer() {
+    void usesNewConnectionAfterCallTimesOut() {
         placement.timestamps =
-                request -> placementServer.connections.get() == 1 ? null : placement.grow(request);
+                request ->
+                        placementServer.connections.get() == 1 ? null : placement.allocate(request);
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 TimestampStream stream = stream(channels, timer)) {
             var first = stream.next(1, Deadline.after(Duration.ofMillis(500)));
-            await().until(first::isDone); // given up, or answered over the next connection
+            await().until(first::isDone); // timed out, or served on the next connection
 
             assertThat(stream.next(1, Deadline.after(Duration.ofSeconds(10))))
                     .succeedsWithin(Duration.ofSeconds(10));
@@ -196,26 +197,26 @@ class TimestampStreamTest extends SingleStoreFixture {
     }
 
     @Test
-    void asksAgainOverANewConnectionWhereNoAnswerComes() {
-        try (FlareDb own = connect(FlareDbOptions.defaults())) {
-            long before = own.tso().next(); // it is connected
-            int dead = placementServer.connections.get();
+    void retriesOnNewConnectionAfterAttemptTimeout() {
+        try (FlareDb client = connect(FlareDbOptions.defaults())) {
+            long before = client.tso().next(); // opens the connection
+            int deadConnection = placementServer.connections.get();
             placement.timestamps =
                     request ->
-                            placementServer.connections.get() == dead
+                            placementServer.connections.get() == deadConnection
                                     ? null
-                                    : placement.grow(request);
-            var first = own.tso().async().next();
+                                    : placement.allocate(request);
+            var first = client.tso().async().next();
             await().until(() -> placement.timestampCounts.size() == 2);
-            var second = own.tso().async().next();
+            var second = client.tso().async().next();
 
             assertThat(first.join()).isGreaterThan(before);
-            assertThat(second.join()).isGreaterThan(first.join()); // in the order they came
+            assertThat(second.join()).isGreaterThan(first.join()); // in arrival order
         }
     }
 
     @Test
-    void endsEachCallAtItsOwnDeadline() {
+    void failsEachCallAtItsOwnDeadline() {
         placement.timestamps = request -> null;
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
@@ -225,9 +226,9 @@ class TimestampStreamTest extends SingleStoreFixture {
 
             assertThat(soon)
                     .failsWithin(Duration.ofSeconds(10))
-                    .withThrowableOfType(ExecutionException.class); // it has ended
+                    .withThrowableOfType(ExecutionException.class); // it has failed
             assertThat(late).isNotDone();
-            assertThat(placement.timestampCounts).contains(3); // it was asked for both together
+            assertThat(placement.timestampCounts).contains(3); // one request covered both calls
         }
     }
 
@@ -238,22 +239,23 @@ class TimestampStreamTest extends SingleStoreFixture {
     }
 
     @Test
-    void namesNoFailureThatIsOver() {
+    void doesNotReportEarlierFailureAfterRecovery() {
         AtomicInteger failures = new AtomicInteger(1);
         placement.timestamps =
                 request -> {
                     if (failures.getAndDecrement() > 0) {
                         throw Status.UNAVAILABLE.asRuntimeException();
                     }
-                    return placement.grow(request);
+                    return placement.allocate(request);
                 };
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 TimestampStream stream = stream(channels, timer)) {
-            stream.next(1, Deadline.after(PATIENT.timeout())).join();
+            stream.next(1, Deadline.after(LONG_TIMEOUT.timeout())).join();
             placement.timestamps = request -> null;
 
-            // Shorter than what a message may take: the call ends before the stream is given up.
+            // Shorter than the per-attempt timeout, so the call expires before the stream is
+            // replaced.
             var next = stream.next(1, Deadline.after(Duration.ofMillis(20)));
 
             assertThatThrownBy(next::join)
@@ -261,15 +263,15 @@ class TimestampStreamTest extends SingleStoreFixture {
                     .hasMessage(
                             "placement driver at "
                                     + placementServer.address()
-                                    + " has not answered (gave up after 20 ms)");
+                                    + " has not responded (gave up after 20 ms)");
         }
     }
 
     @Test
-    void givesUpOnAPlacementDriverThatCannotBeReached() {
-        placementServer.goAway();
+    void timesOutWhenPlacementDriverIsUnreachable() {
+        placementServer.stop();
 
-        assertThatThrownBy(() -> impatient().tso().next())
+        assertThatThrownBy(() -> shortTimeoutClient().tso().next())
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage(
                         "placement driver at "

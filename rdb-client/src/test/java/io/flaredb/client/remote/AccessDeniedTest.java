@@ -83,7 +83,7 @@ class AccessDeniedTest extends SingleStoreFixture {
 
     @Test
     void doesNotFallBackToPlaintextWithTlsCredentials() {
-        try (FlareDb tls = connect(IMPATIENT.withCredentials(TlsChannelCredentials.create()))) {
+        try (FlareDb tls = connect(SHORT_TIMEOUT.withCredentials(TlsChannelCredentials.create()))) {
             assertThatThrownBy(() -> tls.raw().put(KEY, VALUE))
                     .isInstanceOf(UnavailableException.class);
         }

@@ -29,11 +29,11 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Isolated;
 
-/** Closing, bounds, interrupts, and the threads that results arrive on. */
+/** Tests closing, the in-flight limit, interrupts and the threads on which futures complete. */
 @Isolated("counts the open files of the process")
 class ClientLifecycleTest extends SingleStoreFixture {
     @Test
-    void failsWhatIsUnderWayWhenClosed() {
+    void failsInFlightOperationsOnClose() {
         store.hangFromNowOn();
         placement.timestamps = request -> null;
         CompletableFuture<Optional<Bytes>> get = db.raw().async().get(KEY);
@@ -49,8 +49,8 @@ class ClientLifecycleTest extends SingleStoreFixture {
     }
 
     @Test
-    void failsWhatWaitsForAnotherAttemptWhenClosed() {
-        storeServer.goAway();
+    void failsOperationInBackoffOnClose() {
+        storeServer.stop();
         CompletableFuture<Void> put = db.raw().async().put(KEY, VALUE);
         await().until(() -> placement.lookups.get() >= 2);
 
@@ -71,7 +71,7 @@ class ClientLifecycleTest extends SingleStoreFixture {
     }
 
     @Test
-    void refusesWorkOnceClosed() {
+    void rejectsOperationsAfterClose() {
         db.close();
         db.close();
 
@@ -81,7 +81,7 @@ class ClientLifecycleTest extends SingleStoreFixture {
     }
 
     @Test
-    void leavesNothingOpenWhereTheAddressIsMalformed() {
+    void leaksNoResourcesWhenAddressIsMalformed() {
         long before = openFiles();
         int threadsBefore = Thread.activeCount();
 
@@ -90,7 +90,7 @@ class ClientLifecycleTest extends SingleStoreFixture {
                     .isInstanceOf(InvalidRequestException.class);
         }
 
-        assertThat(openFiles()).isLessThan(before + 50); // others may open some
+        assertThat(openFiles()).isLessThan(before + 50); // other threads may open some
         await().until(() -> Thread.activeCount() < threadsBefore + 50);
     }
 
@@ -100,9 +100,9 @@ class ClientLifecycleTest extends SingleStoreFixture {
     }
 
     @Test
-    void boundsWhatIsInFlight() {
+    void enforcesInFlightLimit() {
         store.hangFromNowOn();
-        try (FlareDb small = connect(PATIENT.withMaxInFlight(2))) {
+        try (FlareDb small = connect(LONG_TIMEOUT.withMaxInFlight(2))) {
             small.raw().async().put(KEY, VALUE);
             small.raw().async().put(KEY, VALUE);
             await().until(() -> store.calls() >= 2);
@@ -110,13 +110,14 @@ class ClientLifecycleTest extends SingleStoreFixture {
             assertThatThrownBy(() -> small.raw().put(KEY, VALUE))
                     .isInstanceOf(UnavailableException.class)
                     .hasMessage(
-                            "2 operations are in flight, as many as max-in-flight allows: wait for some of them to end");
+                            "2 operations are in flight, which is the max-in-flight"
+                                    + " limit; retry after some have completed");
         }
     }
 
     @Test
-    void givesPlaceBackWhenAnOperationEnds() {
-        try (FlareDb small = connect(PATIENT.withMaxInFlight(1))) {
+    void releasesPermitWhenOperationCompletes() {
+        try (FlareDb small = connect(LONG_TIMEOUT.withMaxInFlight(1))) {
             for (int i = 0; i < 10; i++) {
                 small.raw().put(KEY, VALUE);
                 assertThatThrownBy(() -> small.raw().get(Bytes.EMPTY)).isNotNull();
@@ -125,14 +126,14 @@ class ClientLifecycleTest extends SingleStoreFixture {
     }
 
     @Test
-    void saysThatAnInterruptedWriteMayHaveHappened() throws Exception {
+    void interruptedWriteHasUnknownOutcome() throws Exception {
         assertThat(thrownWhenInterrupted(() -> db.raw().put(KEY, VALUE)))
                 .isInstanceOf(OutcomeUnknownException.class)
                 .hasMessageStartingWith("interrupted");
     }
 
     @Test
-    void endsAnInterruptedRead() throws Exception {
+    void interruptedReadFailsAsUnavailable() throws Exception {
         assertThat(thrownWhenInterrupted(() -> db.raw().get(KEY)))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessageStartingWith("interrupted");
@@ -161,9 +162,9 @@ class ClientLifecycleTest extends SingleStoreFixture {
 
     @Test
     void throwsWithTheCallersStack() {
-        storeServer.goAway();
+        storeServer.stop();
 
-        assertThatThrownBy(() -> impatient().raw().get(KEY))
+        assertThatThrownBy(() -> shortTimeoutClient().raw().get(KEY))
                 .satisfies(thrown ->
                         assertThat(thrown.getStackTrace())
                                 .extracting(StackTraceElement::getClassName)
@@ -171,12 +172,12 @@ class ClientLifecycleTest extends SingleStoreFixture {
     }
 
     @Test
-    void completesFuturesOnTheExecutorOfTheOptions() {
+    void completesFuturesOnConfiguredExecutor() {
         ExecutorService executor =
                 Executors.newSingleThreadExecutor(task -> new Thread(task, "my-own-thread"));
-        try (FlareDb own = connect(PATIENT.withExecutor(executor))) {
+        try (FlareDb client = connect(LONG_TIMEOUT.withExecutor(executor))) {
             CompletableFuture<String> ranOn =
-                    own.raw().async().get(KEY).thenApply(v -> Thread.currentThread().getName());
+                    client.raw().async().get(KEY).thenApply(v -> Thread.currentThread().getName());
 
             assertThat(ranOn.join()).isEqualTo("my-own-thread");
         } finally {
@@ -188,34 +189,34 @@ class ClientLifecycleTest extends SingleStoreFixture {
     void completesFuturesEvenIfTheExecutorIsShutDown() {
         ExecutorService executor = Executors.newSingleThreadExecutor();
         executor.shutdown();
-        try (FlareDb own = connect(PATIENT.withExecutor(executor))) {
-            assertThat(own.raw().async().get(KEY).join()).isEmpty();
+        try (FlareDb client = connect(LONG_TIMEOUT.withExecutor(executor))) {
+            assertThat(client.raw().async().get(KEY).join()).isEmpty();
         }
     }
 
-    /** The store's answers come on the thread that the dependent stage must not block. */
+    /** The dependent stage must not run on the thread that delivers the store's responses. */
     @Test
-    void letsADependentStageBlockAlsoIfTheExecutorIsFull() throws Exception {
+    void allowsBlockingDependentStageWhenExecutorIsFull() throws Exception {
         Executor full =
                 task -> {
                     throw new RejectedExecutionException("full");
                 };
-        CompletableFuture<Void> answer = new CompletableFuture<>();
-        store.then(new Step.AnswerAfter(answer));
-        try (FlareDb own = connect(PATIENT.withExecutor(full))) {
+        CompletableFuture<Void> release = new CompletableFuture<>();
+        store.then(new Step.RespondAfter(release));
+        try (FlareDb client = connect(LONG_TIMEOUT.withExecutor(full))) {
             CompletableFuture<Optional<Bytes>> chained =
-                    own.raw().async().put(KEY, VALUE).thenApply(done -> own.raw().get(KEY));
-            answer.complete(null);
+                    client.raw().async().put(KEY, VALUE).thenApply(done -> client.raw().get(KEY));
+            release.complete(null);
 
             assertThat(chained.get(60, TimeUnit.SECONDS)).contains(VALUE);
         }
     }
 
     @Test
-    void goesThroughNoProxyOfTheProcess() {
+    void ignoresJvmProxySettings() {
         ProxySelector before = ProxySelector.getDefault();
         ProxySelector.setDefault(ProxySelector.of(new InetSocketAddress("127.0.0.1", 1)));
-        try (FlareDb other = connect(PATIENT)) {
+        try (FlareDb other = connect(LONG_TIMEOUT)) {
             other.raw().put(KEY, VALUE);
 
             assertThat(other.raw().get(KEY)).contains(VALUE);
@@ -225,7 +226,7 @@ class ClientLifecycleTest extends SingleStoreFixture {
     }
 
     @Test
-    void letsADependentStageBlock() {
+    void allowsBlockingDependentStage() {
         CompletableFuture<Optional<Bytes>> chained =
                 db.raw().async().put(KEY, VALUE).thenApply(done -> db.raw().get(KEY));
 

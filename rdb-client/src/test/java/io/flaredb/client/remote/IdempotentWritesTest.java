@@ -1,6 +1,6 @@
 package io.flaredb.client.remote;
 
-import static io.flaredb.client.scripted.ScriptedRequests.forgotten;
+import static io.flaredb.client.scripted.ScriptedSessionTable.sessionExpired;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** A write that may have been sent is repeated under its number, and happens once. */
+/** A write that may have been sent is retried with the same request ID and applied once. */
 class IdempotentWritesTest extends ReplicatedFixture {
     private static final Step LOST = new Step.ApplyAndFail(Status.UNAVAILABLE);
 
@@ -44,9 +44,9 @@ class IdempotentWritesTest extends ReplicatedFixture {
     }
 
     @Test
-    void repeatsAWriteWhoseAnswerIsLost() {
-        second.refuseFromNowOn(null); // whoever is asked next
-        third.refuseFromNowOn(null);
+    void retriesWriteWhoseResponseIsLost() {
+        second.rejectFromNowOn(null); // either replica may receive the retry
+        third.rejectFromNowOn(null);
         store.then(LOST);
 
         assertThat(db.cas().put(KEY, 0, VALUE)).isEqualTo(new CasResult.Swapped(1));
@@ -58,9 +58,9 @@ class IdempotentWritesTest extends ReplicatedFixture {
     }
 
     @Test
-    void repeatsAWriteElsewhereThatIsNotAnswered() {
+    void hedgesUnansweredWriteToAnotherStore() {
         store.hangFromNowOn();
-        second.refuseFromNowOn(null);
+        second.rejectFromNowOn(null);
 
         assertThat(db.cas().put(KEY, 0, VALUE)).isEqualTo(new CasResult.Swapped(1));
 
@@ -68,7 +68,7 @@ class IdempotentWritesTest extends ReplicatedFixture {
     }
 
     @Test
-    void numbersEveryKindOfWrite() {
+    void assignsRequestIdToEveryKindOfWrite() {
         db.raw().put(KEY, VALUE);
         db.raw().delete(KEY);
         db.raw().batchPut(Map.of(KEY, VALUE));
@@ -85,18 +85,18 @@ class IdempotentWritesTest extends ReplicatedFixture {
     }
 
     @Test
-    void keepsTheLowestInFlightWhileAWriteWaits() {
+    void holdsLowestInFlightWhileWriteIsPending() {
         store.then(new Step.ApplyAndHang());
-        CompletableFuture<Void> waits = db.raw().async().put(KEY, VALUE);
+        CompletableFuture<Void> pending = db.raw().async().put(KEY, VALUE);
         await().until(() -> store.calls() >= 1);
 
         db.raw().put(Bytes.utf8("other"), VALUE);
 
         assertThat(store.ids.get(1).getSequence()).isEqualTo(2);
         assertThat(store.ids.get(1).getLowestInFlight()).isEqualTo(1);
-        second.refuseFromNowOn(null);
-        third.refuseFromNowOn(null);
-        waits.join();
+        second.rejectFromNowOn(null);
+        third.rejectFromNowOn(null);
+        pending.join();
         db.raw().put(Bytes.utf8("third"), VALUE);
         assertThat(Stream.of(store, second, third).flatMap(s -> s.ids.stream()))
                 .filteredOn(id -> id.getSequence() == 3)
@@ -105,10 +105,11 @@ class IdempotentWritesTest extends ReplicatedFixture {
     }
 
     @Test
-    void takesAnotherNumberWhereNothingWasSentUnderAForgottenOne() {
-        store.then(new Step.Refuse(notLeader(0)), new Step.Refuse(forgotten(Long.MAX_VALUE / 2)));
-        second.refuseFromNowOn(notLeader(1));
-        third.refuseFromNowOn(notLeader(1));
+    void usesNewRequestIdWhenSessionExpiresBeforeWriteIsApplied() {
+        store.then(
+                new Step.Reject(notLeader(0)), new Step.Reject(sessionExpired(Long.MAX_VALUE / 2)));
+        second.rejectFromNowOn(notLeader(1));
+        third.rejectFromNowOn(notLeader(1));
 
         db.raw().put(KEY, VALUE);
 
@@ -121,92 +122,95 @@ class IdempotentWritesTest extends ReplicatedFixture {
     }
 
     @Test
-    void doesNotGuessTheFateOfAWriteThatWasSentUnderAForgottenNumber() {
-        second.refuseFromNowOn(forgotten(0));
-        third.refuseFromNowOn(forgotten(0));
+    void reportsUnknownOutcomeWhenSessionExpiresAfterLostResponse() {
+        second.rejectFromNowOn(sessionExpired(0));
+        third.rejectFromNowOn(sessionExpired(0));
         store.then(LOST);
 
         assertThatThrownBy(() -> db.raw().put(KEY, VALUE))
                 .isInstanceOf(OutcomeUnknownException.class)
                 .hasMessageContaining("may have happened")
-                .hasMessageContaining("says that region 1 has forgotten the number of the write");
+                .hasMessageContaining(
+                        "reports that the session of the write has expired in region 1");
 
         assertThat(store.ids).hasSize(1);
-        second.refuseFromNowOn(null);
-        third.refuseFromNowOn(null);
-        db.raw().put(KEY, VALUE); // under a new number
+        second.rejectFromNowOn(null);
+        third.rejectFromNowOn(null);
+        db.raw().put(KEY, VALUE); // with a new request ID
     }
 
     @Test
-    void doesNotGuessTheFateOfAWriteThatIsRefusedOnceItMayHaveBeenSent() {
-        second.refuseFromNowOn(DISK_FULL);
-        third.refuseFromNowOn(DISK_FULL);
+    void reportsUnknownOutcomeWhenRetryIsRejectedAfterLostResponse() {
+        second.rejectFromNowOn(DISK_FULL);
+        third.rejectFromNowOn(DISK_FULL);
         store.then(LOST);
 
         assertThatThrownBy(() -> db.raw().put(KEY, VALUE))
                 .isInstanceOf(OutcomeUnknownException.class)
                 .hasMessageContaining("may have happened")
-                .hasMessageContaining("refuses writes: disk full");
+                .hasMessageContaining("rejects writes: disk full");
     }
 
     @ParameterizedTest
     @MethodSource("writes")
-    void knowsThatAWriteIsRefusedOnceItsSlowAttemptIsToo(
+    void reportsRejectionWhenSupersededAttemptIsAlsoRejected(
             Function<FlareDb, CompletableFuture<?>> write) {
-        assertThat(refusedLateAndAtOnce(write))
-                .failsWithin(PATIENT.timeout())
+        assertThat(rejectFirstAttemptAfterHedge(write))
+                .failsWithin(LONG_TIMEOUT.timeout())
                 .withThrowableThat()
                 .withCauseInstanceOf(RequestRejectedException.class);
     }
 
     @ParameterizedTest
     @MethodSource("writes")
-    void doesNotTakeTheRefusalOfASlowAttemptForThatOfALostOne(
+    void rejectionOfSupersededAttemptDoesNotResolveLostAttempt(
             Function<FlareDb, CompletableFuture<?>> write) {
         second.then(LOST);
         third.then(LOST);
 
-        assertThat(refusedLateAndAtOnce(write))
-                .failsWithin(PATIENT.timeout())
+        assertThat(rejectFirstAttemptAfterHedge(write))
+                .failsWithin(LONG_TIMEOUT.timeout())
                 .withThrowableThat()
                 .withCauseInstanceOf(OutcomeUnknownException.class);
     }
 
-    /** Over the stream, and as a call of its own. */
+    /** Returns one write that uses the batch stream and one that uses a unary RPC. */
     static List<Function<FlareDb, CompletableFuture<?>>> writes() {
         return List.of(
                 client -> client.cas().async().put(KEY, 0, VALUE),
                 client -> client.raw().async().batchPut(Map.of(KEY, VALUE)));
     }
 
-    /** The leader refuses the first attempt only after another store has been asked. */
-    private CompletableFuture<?> refusedLateAndAtOnce(
+    /**
+     * The leader rejects the first attempt only after a hedged attempt has reached another store.
+     */
+    private CompletableFuture<?> rejectFirstAttemptAfterHedge(
             Function<FlareDb, CompletableFuture<?>> write) {
         CompletableFuture<Void> late = new CompletableFuture<>();
-        store.then(new Step.RefuseAfter(late, notLeader(0)));
-        Stream.of(store, second, third).forEach(each -> each.refuseFromNowOn(DISK_FULL));
+        store.then(new Step.RejectAfter(late, notLeader(0)));
+        Stream.of(store, second, third).forEach(each -> each.rejectFromNowOn(DISK_FULL));
 
         CompletableFuture<?> running = write.apply(db);
-        await().atMost(PATIENT.timeout())
+        await().atMost(LONG_TIMEOUT.timeout())
                 .until(() -> store.calls() > 0 && second.calls() + third.calls() > 0);
         late.complete(null);
         return running;
     }
 
     @Test
-    void staysRefusedWhereNothingWasSent() {
-        store.then(new Step.Refuse(forgotten(0)), new Step.Refuse(DISK_FULL));
+    void reportsRejectionWhenNoAttemptWasApplied() {
+        store.then(new Step.Reject(sessionExpired(0)), new Step.Reject(DISK_FULL));
 
         assertThatThrownBy(() -> db.raw().put(KEY, VALUE))
                 .isInstanceOf(RequestRejectedException.class)
-                .hasMessageEndingWith("refuses writes: disk full");
+                .hasMessageEndingWith("rejects writes: disk full");
     }
 
     @Test
-    void bringsTheValueOfAConflictThatWasRepeated() {
+    void returnsCurrentValueOfRetriedConflict() {
         store.cas.put(KEY, new VersionedValue(10, VALUE));
-        second.refuseFromNowOn(null);
-        third.refuseFromNowOn(null);
+        second.rejectFromNowOn(null);
+        third.rejectFromNowOn(null);
         store.then(LOST);
 
         assertThat(db.cas().put(KEY, 5, Bytes.utf8("w")))
@@ -218,20 +222,20 @@ class IdempotentWritesTest extends ReplicatedFixture {
     }
 
     @Test
-    void waitsForAStoreWithoutRoomForTheValueOfAConflict() {
+    void retriesConflictUntilStoreReturnsValue() {
         db.cas().put(KEY, 0, VALUE);
-        store.fromNowOn(new Step.AnswerWithoutValue());
+        store.fromNowOn(new Step.RespondWithoutValue());
         CompletableFuture<CasResult> conflict = db.cas().async().put(KEY, 7, VALUE);
         await().until(() -> store.calls() > 5);
-        store.fromNowOn(new Step.Answer());
+        store.fromNowOn(new Step.Respond());
 
         assertThat(conflict.join()).isEqualTo(new CasResult.Conflict(1, Optional.of(VALUE)));
     }
 
     @Test
-    void needsNoValueOfAKeyThatIsAbsent() {
-        second.refuseFromNowOn(null);
-        third.refuseFromNowOn(null);
+    void doesNotReissueConflictOnMissingKey() {
+        second.rejectFromNowOn(null);
+        third.rejectFromNowOn(null);
         store.then(LOST);
 
         assertThat(db.cas().put(KEY, 5, VALUE))
@@ -242,14 +246,14 @@ class IdempotentWritesTest extends ReplicatedFixture {
     }
 
     @Test
-    void beginsAnotherSessionWhereAWriteStaysUnresolved() {
-        second.refuseFromNowOn(DISK_FULL);
-        third.refuseFromNowOn(DISK_FULL);
+    void startsNewSessionWhenWriteRemainsUnresolved() {
+        second.rejectFromNowOn(DISK_FULL);
+        third.rejectFromNowOn(DISK_FULL);
         store.then(LOST);
         assertThatThrownBy(() -> db.raw().put(KEY, VALUE))
                 .isInstanceOf(OutcomeUnknownException.class);
-        second.refuseFromNowOn(notLeader(1));
-        third.refuseFromNowOn(notLeader(1));
+        second.rejectFromNowOn(notLeader(1));
+        third.rejectFromNowOn(notLeader(1));
         long client = store.ids.get(0).getClientId();
         db.raw().put(KEY, VALUE);
         int before = store.ids.size();

@@ -8,7 +8,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.scripted.ReplicatedFixture;
-import io.flaredb.client.scripted.ScriptedPlacement;
+import io.flaredb.client.scripted.ScriptedPlacementDriver;
 import io.flaredb.client.scripted.ScriptedStore;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.client.spi.KvMessageMapper;
@@ -31,30 +31,31 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/**
- * One server dies, hangs or hands its leadership over, and the client goes on without a restart.
- */
+/** The client recovers when a leader crashes, hangs or transfers its leadership. */
 class LeaderChangeTest extends ReplicatedFixture {
     private static final Bytes LARGE = Bytes.wrap(new byte[LargeRequestLimiter.LARGE_BYTES]);
 
-    /** Afterwards no call is sent to it, as it could be to one whose death is not noticed yet. */
+    /**
+     * Stops the leader and reconnects, so that no request is sent on a connection that only appears
+     * to be open.
+     */
     private void killTheLeader() {
         db.close();
-        storeServer.goAway();
-        db = connect(PATIENT);
+        storeServer.stop();
+        db = connect(LONG_TIMEOUT);
     }
 
-    private void leadsNow(ScriptedStore leader) {
-        leader.refuseFromNowOn(null);
+    private void makeLeader(ScriptedStore leader) {
+        leader.rejectFromNowOn(null);
     }
 
     @Test
     void findsTheNextLeaderWithoutThePlacementDriver() {
         db.raw().put(KEY, VALUE);
-        placementServer.goAway();
-        storeServer.goAway();
-        second.refuseFromNowOn(notLeader(0));
-        leadsNow(third);
+        placementServer.stop();
+        storeServer.stop();
+        second.rejectFromNowOn(notLeader(0));
+        makeLeader(third);
 
         assertThat(db.raw().get(KEY)).contains(VALUE);
         db.raw().put(KEY, Bytes.utf8("w"));
@@ -63,12 +64,12 @@ class LeaderChangeTest extends ReplicatedFixture {
     }
 
     @ParameterizedTest
-    @MethodSource("strangers")
-    void leavesAnAddressThatSomebodyElseHasTaken(Step stranger) {
+    @MethodSource("foreignServers")
+    void avoidsAddressReusedByAnotherServer(Step foreignServer) {
         db.raw().put(KEY, VALUE);
-        store.fromNowOn(stranger);
-        second.refuseFromNowOn(notLeader(0));
-        leadsNow(third);
+        store.fromNowOn(foreignServer);
+        second.rejectFromNowOn(notLeader(0));
+        makeLeader(third);
 
         assertThat(db.raw().get(KEY)).contains(VALUE);
         db.raw().put(KEY, Bytes.utf8("w"));
@@ -76,50 +77,50 @@ class LeaderChangeTest extends ReplicatedFixture {
         assertThat(third.calls()).isEqualTo(2);
     }
 
-    static List<Step> strangers() {
+    static List<Step> foreignServers() {
         RegionError ofAnotherCluster =
                 RegionError.newBuilder()
                         .setClusterMismatch(ClusterMismatch.newBuilder().setClusterId(5))
                         .build();
-        return List.of(new Step.Refuse(ofAnotherCluster), new Step.Fail(Status.UNIMPLEMENTED));
+        return List.of(new Step.Reject(ofAnotherCluster), new Step.Fail(Status.UNIMPLEMENTED));
     }
 
     @Test
     void waitsForAnElection() {
         killTheLeader();
-        second.refuseFromNowOn(notLeader(0));
-        third.refuseFromNowOn(notLeader(0));
+        second.rejectFromNowOn(notLeader(0));
+        third.rejectFromNowOn(notLeader(0));
 
         CompletableFuture<Void> put = db.raw().async().put(KEY, Bytes.utf8("w"));
         await().until(() -> second.calls() > 1 && third.calls() > 1);
         assertThat(put).isNotDone();
-        leadsNow(second);
+        makeLeader(second);
 
         put.join();
         assertThat(store.raw).containsEntry(KEY, Bytes.utf8("w"));
     }
 
     @Test
-    void isNotHeldUpByThoseWhoStillNameTheDeadLeader() {
-        killTheLeader(); // and the placement driver and the second store name it for ever
-        leadsNow(third);
+    void ignoresRedirectsToDeadLeader() {
+        killTheLeader(); // the placement driver and the second store keep reporting it
+        makeLeader(third);
 
         db.raw().put(KEY, VALUE);
-        int misled = second.calls();
+        int callsBefore = second.calls();
         for (int i = 0; i < 20; i++) {
             db.raw().put(KEY, VALUE);
         }
 
         assertThat(third.calls()).isEqualTo(21);
-        assertThat(second.calls()).isEqualTo(misled);
+        assertThat(second.calls()).isEqualTo(callsBefore);
     }
 
     @Test
-    void goesWhereTheFormerLeaderSends() {
+    void followsRedirectFromFormerLeader() {
         db.raw().put(KEY, VALUE);
-        placementServer.goAway();
-        store.refuseFromNowOn(notLeader(2));
-        leadsNow(second);
+        placementServer.stop();
+        store.rejectFromNowOn(notLeader(2));
+        makeLeader(second);
 
         db.raw().put(KEY, VALUE);
         db.raw().put(KEY, VALUE);
@@ -130,34 +131,34 @@ class LeaderChangeTest extends ReplicatedFixture {
     }
 
     @Test
-    void survivesTwoStoresThatTakeEachOtherForTheLeader() {
-        store.refuseFromNowOn(notLeader(2));
-        second.refuseFromNowOn(notLeader(1));
+    void survivesRedirectLoop() {
+        store.rejectFromNowOn(notLeader(2));
+        second.rejectFromNowOn(notLeader(1));
 
         CompletableFuture<Void> put = db.raw().async().put(KEY, VALUE);
         await().until(() -> second.calls() > 5);
-        leadsNow(store);
+        makeLeader(store);
 
         put.join();
     }
 
     @Test
-    void readsElsewhereWhenTheLeaderHangs() {
+    void hedgesReadWhenLeaderHangs() {
         db.raw().put(KEY, VALUE);
-        placementServer.goAway();
+        placementServer.stop();
         store.hangFromNowOn();
-        leadsNow(second);
+        makeLeader(second);
 
         assertThat(db.raw().get(KEY)).contains(VALUE);
-        db.raw().put(KEY, VALUE); // to the new leader straight away
+        db.raw().put(KEY, VALUE); // goes directly to the new leader
 
         assertThat(store.calls()).isEqualTo(2);
     }
 
     @Test
-    void comesBackWithinItsTimeoutToALeaderThatStalled() {
+    void retriesStalledLeaderWithinTimeout() {
         db.close();
-        db = connect(PATIENT.withTimeout(Duration.ofSeconds(8)));
+        db = connect(LONG_TIMEOUT.withTimeout(Duration.ofSeconds(8)));
         db.raw().put(KEY, VALUE);
         store.then(new Step.ApplyAndHang());
 
@@ -166,14 +167,16 @@ class LeaderChangeTest extends ReplicatedFixture {
         db.raw().put(KEY, VALUE);
     }
 
-    /** The leader is slow, the others say so, and it does not answer the next attempt at all. */
+    /**
+     * The leader is slow, the followers redirect to it, and it never responds to the hedged
+     * attempt.
+     */
     @ParameterizedTest
     @MethodSource("operations")
-    void anAnswerCountsThatComesAfterTheNextAttemptHasBegun(
-            Function<FlareDb, CompletableFuture<?>> operation) {
+    void acceptsLateResponseOfSupersededAttempt(Function<FlareDb, CompletableFuture<?>> operation) {
         db.raw().put(KEY, VALUE);
         CompletableFuture<Void> late = new CompletableFuture<>();
-        store.then(new Step.AnswerAfter(late));
+        store.then(new Step.RespondAfter(late));
         store.hangFromNowOn();
 
         CompletableFuture<?> running = operation.apply(db);
@@ -184,14 +187,14 @@ class LeaderChangeTest extends ReplicatedFixture {
         running.join();
     }
 
-    /** Else each would go on by itself. */
+    /** Two hedged attempts must not both continue with the remaining keys. */
     @Test
-    void whatABatchHasNotReadYetIsAskedForOnce() {
+    void hedgedBatchGetRequestsRemainingKeysOnce() {
         db.raw().put(KEY, VALUE);
-        store.answerEntries = 1;
+        store.maxResponseEntries = 1;
         CompletableFuture<Void> first = new CompletableFuture<>();
         CompletableFuture<Void> second = new CompletableFuture<>();
-        store.then(new Step.AnswerAfter(first), new Step.AnswerAfter(second));
+        store.then(new Step.RespondAfter(first), new Step.RespondAfter(second));
         int before = store.calls();
 
         var running = db.raw().async().batchGet(List.of(KEY, Bytes.utf8("l"), Bytes.utf8("m")));
@@ -214,9 +217,9 @@ class LeaderChangeTest extends ReplicatedFixture {
     }
 
     @Test
-    void writesElsewhereOnceOneWriteIsNotAnswered() {
+    void switchesStoreAfterWriteTimesOut() {
         store.hangFromNowOn();
-        leadsNow(second);
+        makeLeader(second);
         List<CompletableFuture<Void>> puts = new ArrayList<>();
 
         await().until(() -> {
@@ -224,17 +227,17 @@ class LeaderChangeTest extends ReplicatedFixture {
             return second.calls() > 0;
         });
 
-        puts.forEach(CompletableFuture::join); // those that were sent too, under their numbers
+        puts.forEach(CompletableFuture::join); // sent writes are retried with their request IDs
     }
 
     @Test
-    void aWriteThatGetsNoConnectionGoesElsewhere() throws Exception {
-        // Accepted by the kernel, and answered by nobody: as of a process that was stopped.
-        try (ServerSocket mute = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
+    void sendsWriteToAnotherStoreWhenHandshakeHangs() throws Exception {
+        // The kernel accepts the connection but nothing responds, as with a paused process.
+        try (ServerSocket silent = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
             String[] addresses = addresses();
-            addresses[0] = "127.0.0.1:" + mute.getLocalPort();
-            placement.routes = List.of(ScriptedPlacement.replicated(1, 1, addresses));
-            leadsNow(second);
+            addresses[0] = "127.0.0.1:" + silent.getLocalPort();
+            placement.routes = List.of(ScriptedPlacementDriver.replicated(1, 1, addresses));
+            makeLeader(second);
 
             db.raw().put(KEY, VALUE);
 
@@ -243,17 +246,17 @@ class LeaderChangeTest extends ReplicatedFixture {
     }
 
     @Test
-    void saysThatTheRegionHasNoLeader() {
-        impatient().raw().put(KEY, VALUE);
-        storeServer.goAway();
-        secondServer.goAway();
-        third.refuseFromNowOn(notLeader(0));
+    void reportsFailureOfEachStoreWhenRegionHasNoLeader() {
+        shortTimeoutClient().raw().put(KEY, VALUE);
+        storeServer.stop();
+        secondServer.stop();
+        third.rejectFromNowOn(notLeader(0));
 
         for (Runnable operation :
                 List.<Runnable>of(() -> db.raw().get(KEY), () -> db.raw().put(KEY, VALUE))) {
-            assertTurnedAway(
+            assertUnavailable(
                     operation::run,
-                    "no leader of region 1 answers: store ",
+                    "no leader of region 1 is available: store ",
                     "store 1 at "
                             + storeServer.address()
                             + " cannot be reached: connection refused",
@@ -262,32 +265,32 @@ class LeaderChangeTest extends ReplicatedFixture {
                             + " cannot be reached: connection refused",
                     "store 3 at "
                             + thirdServer.address()
-                            + " does not lead region 1 and knows of no leader",
+                            + " is not the leader of region 1 (leader unknown)",
                     " (gave up after 3 s)");
         }
     }
 
     @Test
-    void goesOnOnceTheLeaderIsBack() {
+    void recoversWhenLeaderRestarts() {
         killTheLeader();
 
         CompletableFuture<Void> put = db.raw().async().put(KEY, Bytes.utf8("w"));
         await().until(() -> second.calls() + third.calls() > 5);
-        storeServer.comeBack();
+        storeServer.restart();
 
         put.join();
         assertThat(db.raw().get(KEY)).contains(Bytes.utf8("w"));
     }
 
     @Test
-    void asksAnotherReplicaWhereOneHoldsTheRegionNoMore() {
+    void triesAnotherReplicaAfterRegionNotFound() {
         db.raw().put(KEY, VALUE);
-        placementServer.goAway();
-        store.refuseFromNowOn(
+        placementServer.stop();
+        store.rejectFromNowOn(
                 RegionError.newBuilder()
                         .setRegionNotFound(RegionNotFound.getDefaultInstance())
                         .build());
-        leadsNow(third);
+        makeLeader(third);
 
         db.raw().put(KEY, VALUE);
 
@@ -295,11 +298,11 @@ class LeaderChangeTest extends ReplicatedFixture {
     }
 
     @Test
-    void worksWithTheOtherStoresWhereOneHasAnAddressThatCannotBeReached() {
+    void usesOtherStoresWhenOneAddressIsInvalid() {
         String[] addresses = addresses();
         addresses[0] = "with_underscore:20160";
-        placement.routes = List.of(ScriptedPlacement.replicated(1, 1, addresses));
-        leadsNow(third);
+        placement.routes = List.of(ScriptedPlacementDriver.replicated(1, 1, addresses));
+        makeLeader(third);
 
         db.raw().put(KEY, VALUE);
 
@@ -307,22 +310,24 @@ class LeaderChangeTest extends ReplicatedFixture {
     }
 
     @Test
-    void saysWhatIsWrongWithTheOnlyAddressThereIs() {
+    void reportsInvalidAddressOfOnlyStore() {
         placement.everythingOn("with_underscore:20160");
 
-        assertThatThrownBy(() -> impatient().raw().get(KEY))
+        assertThatThrownBy(() -> shortTimeoutClient().raw().get(KEY))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage(
                         "placement driver at "
                                 + placementServer.address()
-                                + " tells of store 1: address \"with_underscore:20160\":"
-                                + " \"with_underscore\" is neither an IP address nor a name of"
-                                + " letters, digits, hyphens and dots (gave up after 3 s)");
+                                + " returned an invalid address for store 1:"
+                                + " address \"with_underscore:20160\":"
+                                + " \"with_underscore\" is neither an IP address"
+                                + " nor a name of letters, digits, hyphens and dots"
+                                + " (gave up after 3 s)");
     }
 
     @Test
-    void goesOnAskingAStoreAboutTheRegionsItHolds() {
-        RegionRoute all = ScriptedPlacement.replicated(1, 1, addresses());
+    void keepsUsingStoreForOtherRegionsAfterRegionNotFound() {
+        RegionRoute all = ScriptedPlacementDriver.replicated(1, 1, addresses());
         RegionRoute.Builder upToM = all.toBuilder();
         upToM.getRegionBuilder().setEndKey(KvMessageMapper.toProto(Bytes.utf8("m")));
         RegionRoute.Builder fromM = all.toBuilder();
@@ -330,13 +335,13 @@ class LeaderChangeTest extends ReplicatedFixture {
         placement.routes = List.of(upToM.build(), fromM.build());
         db.raw().get(Bytes.utf8("a"));
         db.raw().get(Bytes.utf8("z"));
-        placementServer.goAway();
+        placementServer.stop();
         store.then(
-                new Step.Refuse(
+                new Step.Reject(
                         RegionError.newBuilder()
                                 .setRegionNotFound(RegionNotFound.getDefaultInstance())
                                 .build()));
-        leadsNow(second);
+        makeLeader(second);
 
         db.raw().put(Bytes.utf8("a"), VALUE);
         db.raw().get(Bytes.utf8("z"));
@@ -345,13 +350,13 @@ class LeaderChangeTest extends ReplicatedFixture {
     }
 
     @Test
-    void readsABatchElsewhereWhenTheLeaderDies() {
+    void retriesBatchGetOnAnotherStoreWhenLeaderCrashes() {
         db.raw().put(KEY, VALUE);
         store.then(new Step.ApplyAndHang());
         CompletableFuture<?> get = db.raw().async().batchGet(List.of(KEY));
         await().until(() -> store.calls() == 2);
-        leadsNow(second);
-        storeServer.goAway();
+        makeLeader(second);
+        storeServer.stop();
 
         assertThat(get.join()).isEqualTo(Map.of(KEY, VALUE));
     }

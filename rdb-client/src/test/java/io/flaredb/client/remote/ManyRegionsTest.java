@@ -1,6 +1,6 @@
 package io.flaredb.client.remote;
 
-import static io.flaredb.client.scripted.ScriptedPlacement.route;
+import static io.flaredb.client.scripted.ScriptedPlacementDriver.route;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
@@ -18,8 +18,8 @@ import io.flaredb.client.RegionInfo;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.WriteOutcome;
-import io.flaredb.client.scripted.ScriptedRequests;
 import io.flaredb.client.scripted.ScriptedServer;
+import io.flaredb.client.scripted.ScriptedSessionTable;
 import io.flaredb.client.scripted.ScriptedStore;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.client.scripted.SingleStoreFixture;
@@ -38,7 +38,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Operations that span regions: up to "h" on the one store, then up to "p" and on on another. */
+/**
+ * Tests operations across three regions, which are split at "h" and "p". The first is on one store,
+ * and the others are on a second store.
+ */
 class ManyRegionsTest extends SingleStoreFixture {
     private final ScriptedStore other = new ScriptedStore();
     private ScriptedServer otherServer;
@@ -71,7 +74,7 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void numbersTheWritesOfEachRegionWithoutGapsInASessionOfItsOwn() {
+    void usesSeparateGaplessSessionPerRegion() {
         for (String key : List.of("m", "z", "a", "n", "y", "o")) {
             db.raw().put(key(key), VALUE);
         }
@@ -88,9 +91,9 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void aRegionThatHasForgottenASessionEndsNoOtherRegionsSession() {
+    void sessionExpiryDoesNotAffectOtherRegions() {
         db.raw().put(key("m"), VALUE);
-        store.then(new Step.Refuse(ScriptedRequests.forgotten(Long.MAX_VALUE / 2)));
+        store.then(new Step.Reject(ScriptedSessionTable.sessionExpired(Long.MAX_VALUE / 2)));
 
         db.raw().put(key("a"), VALUE);
         db.raw().put(key("n"), VALUE);
@@ -100,22 +103,23 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void learnsAllRoutesWithTheFirst() {
+    void prefetchesAllRoutesOnFirstLookup() {
         db.raw().put(key("a"), VALUE);
         db.raw().put(key("m"), VALUE);
         db.raw().put(key("z"), VALUE);
 
-        assertThat(placement.lookups).hasValueLessThan(3); // one may be repeated after a second
+        // one lookup may be retried after a second
+        assertThat(placement.lookups).hasValueLessThan(3);
     }
 
     @Test
-    void learnsTheNextRoutesWithOneThatWasMissing() {
-        placement.routesPerAnswer = 1;
+    void prefetchesFollowingRoutesOnCacheMiss() {
+        placement.routesPerResponse = 1;
         db.raw().put(key("a"), VALUE);
-        placement.routesPerAnswer = 2;
+        placement.routesPerResponse = 2;
         db.raw().put(key("i"), VALUE);
         await().until(() -> placement.scans.get() == 2);
-        db.cluster().regions(); // whose answer comes behind that one's
+        db.cluster().regions(); // its response arrives after that of the prefetch
         int before = placement.lookups.get();
         db.raw().put(key("z"), VALUE);
 
@@ -123,7 +127,7 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void splitsABatchOfWrites() {
+    void splitsBatchPutByRegion() {
         db.raw().batchPut(alphabet());
 
         assertThat(store.raw).hasSize(7);
@@ -132,13 +136,13 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void putsABatchOfReadsTogether() {
+    void mergesBatchGetResultsInRequestOrder() {
         db.raw().batchPut(alphabet());
-        store.answerEntries = 2; // answers come in parts
-        other.answerEntries = 2;
-        List<Bytes> asked = List.of(key("z"), key("a"), key("nowhere"), key("b"), key("c"));
+        store.maxResponseEntries = 2; // forces partial responses
+        other.maxResponseEntries = 2;
+        List<Bytes> requested = List.of(key("z"), key("a"), key("nowhere"), key("b"), key("c"));
 
-        assertThat(db.raw().batchGet(asked))
+        assertThat(db.raw().batchGet(requested))
                 .containsExactly(
                         Map.entry(key("z"), key("value of z")),
                         Map.entry(key("a"), key("value of a")),
@@ -147,8 +151,8 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void doesNotAskForeverWhereAnAnswerMakesNoProgress() {
-        store.answerEntries = 0;
+    void failsBatchGetWhenResponseMakesNoProgress() {
+        store.maxResponseEntries = 0;
 
         assertThatThrownBy(() -> db.raw().batchGet(List.of(key("a"))))
                 .isInstanceOf(CorruptionException.class)
@@ -156,14 +160,14 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void splitsAnewWhatMeetsAnotherEpoch() {
+    void splitsBatchPutAgainAfterEpochMismatch() {
         db.raw().batchPut(alphabet());
         List<RegionRoute> split =
                 List.of(
                         route(1, "", "c", 4, 1, storeServer.address()),
                         route(4, "c", "h", 4, 1, storeServer.address()));
         store.then(
-                new Step.Refuse(
+                new Step.Reject(
                         RegionError.newBuilder()
                                 .setEpochNotMatch(
                                         EpochNotMatch.newBuilder()
@@ -179,30 +183,30 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void saysThatABatchWasWrittenInPart() {
+    void reportsPartiallyWrittenBatch() {
         RegionError diskFull =
                 RegionError.newBuilder()
                         .setStoreNotWritable(StoreNotWritable.newBuilder().setReason("disk full"))
                         .build();
-        store.then(new Step.Refuse(diskFull));
+        store.then(new Step.Reject(diskFull));
 
         assertThatThrownBy(() -> db.raw().batchPut(alphabet()))
                 .isInstanceOf(OutcomeUnknownException.class)
                 .hasMessage(
                         "the write succeeded in only 2 of 3 regions: store 1 at "
                                 + storeServer.address()
-                                + " refuses writes: disk full")
+                                + " rejects writes: disk full")
                 .isInstanceOfSatisfying(
                         OutcomeUnknownException.class,
-                        inPart ->
-                                assertThat(inPart.resolve())
+                        partial ->
+                                assertThat(partial.resolve())
                                         .isEqualTo(
                                                 new WriteOutcome.PartiallyWritten(
                                                         letters('h', 'z'), letters('a', 'g'))));
     }
 
-    private void impatientAndConnected() {
-        impatient();
+    private void connectWithShortTimeout() {
+        shortTimeoutClient();
         await().ignoreExceptions().until(() -> db.raw().batchGet(alphabet().keySet()).isEmpty());
     }
 
@@ -213,35 +217,35 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void findsOutWhatBecameOfEachPartOfABatch() {
-        impatientAndConnected();
+    void resolvesEachPartOfBatch() {
+        connectWithShortTimeout();
         store.fromNowOn(new Step.ApplyAndHang());
         OutcomeUnknownException unknown =
                 catchThrowableOfType(
                         OutcomeUnknownException.class, () -> db.raw().batchPut(alphabet()));
         assertThat(unknown).hasMessageStartingWith("the write succeeded in only 2 of 3");
-        store.fromNowOn(new Step.Answer());
+        store.fromNowOn(new Step.Respond());
 
         assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Written());
         assertThat(store.raw).hasSize(7);
     }
 
     @Test
-    void findsOutThatNothingOfABatchWasWritten() {
-        impatientAndConnected();
+    void resolvesUnappliedBatchAsNotApplied() {
+        connectWithShortTimeout();
         store.fromNowOn(new Step.Fail(Status.UNAVAILABLE));
         other.fromNowOn(new Step.Fail(Status.UNAVAILABLE));
         OutcomeUnknownException unknown =
                 catchThrowableOfType(
                         OutcomeUnknownException.class, () -> db.raw().batchPut(alphabet()));
-        store.fromNowOn(new Step.Answer());
-        other.fromNowOn(new Step.Answer());
+        store.fromNowOn(new Step.Respond());
+        other.fromNowOn(new Step.Respond());
 
         assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.NotApplied());
     }
 
     @Test
-    void swapsABatchWithinARegion() {
+    void appliesCasBatchWithinOneRegion() {
         assertThat(
                         db.cas()
                                 .batch(
@@ -255,7 +259,7 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void refusesABatchOfSwapsOverRegions() {
+    void rejectsCasBatchAcrossRegions() {
         List<CasOperation> batch =
                 List.of(
                         CasOperation.swap(key("a"), 0, key("1")),
@@ -271,9 +275,9 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void saysThatNothingOfABatchWasWritten() {
+    void reportsRejectionWhenEveryRegionRejectsBatch() {
         Step diskFull =
-                new Step.Refuse(
+                new Step.Reject(
                         RegionError.newBuilder()
                                 .setStoreNotWritable(
                                         StoreNotWritable.newBuilder().setReason("disk full"))
@@ -288,7 +292,7 @@ class ManyRegionsTest extends SingleStoreFixture {
     @Test
     void scansOverRegionsAndPages() {
         db.raw().batchPut(alphabet());
-        other.answerEntries = 3;
+        other.maxResponseEntries = 3;
 
         assertThat(db.raw().scan(KeyRange.ALL, 1_000))
                 .extracting(KeyValue::key)
@@ -301,8 +305,8 @@ class ManyRegionsTest extends SingleStoreFixture {
     @Test
     void iteratesPageByPage() {
         db.raw().batchPut(alphabet());
-        store.answerEntries = 3;
-        other.answerEntries = 3;
+        store.maxResponseEntries = 3;
+        other.maxResponseEntries = 3;
         int callsBefore = store.calls();
         List<Bytes> seen = new ArrayList<>();
 
@@ -316,11 +320,11 @@ class ManyRegionsTest extends SingleStoreFixture {
         }
 
         assertThat(seen).containsExactlyElementsOf(alphabet().keySet());
-        assertThat(everything).hasSize(26); // and once more
+        assertThat(everything).hasSize(26); // a second iteration scans again
     }
 
     @Test
-    void asksForNoMoreEntriesThanAreWanted() {
+    void requestsNoMoreEntriesThanLimit() {
         db.raw().batchPut(alphabet());
 
         assertThat(db.raw().scan(KeyRange.ALL, ScanOptions.DEFAULT.withLimit(9))).hasSize(9);
@@ -330,7 +334,7 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void scansOnFromBehindTheLongestKey() {
+    void resumesScanAfterMaximumLengthKey() {
         Bytes longest = Bytes.wrap(new byte[4 * 1024]);
         db.raw().batchPut(Map.of(longest, key("first"), key("b"), key("second")));
 
@@ -340,7 +344,7 @@ class ManyRegionsTest extends SingleStoreFixture {
     }
 
     @Test
-    void findsWhereToScanFromBehindTheLongestKey() {
+    void locatesRegionForBoundAfterMaximumLengthKey() {
         Bytes longest = Bytes.wrap(new byte[4 * 1024]);
 
         assertThat(db.raw().scan(new KeyRange(longest.next(), Bytes.EMPTY), 5)).isEmpty();
@@ -348,7 +352,7 @@ class ManyRegionsTest extends SingleStoreFixture {
 
     @Test
     void listsAllRegionsPageByPage() {
-        placement.routesPerAnswer = 1;
+        placement.routesPerResponse = 1;
 
         assertThat(db.cluster().regions()).extracting(RegionInfo::id).containsExactly(1L, 2L, 3L);
     }

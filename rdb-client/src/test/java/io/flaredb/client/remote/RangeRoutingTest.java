@@ -1,6 +1,6 @@
 package io.flaredb.client.remote;
 
-import static io.flaredb.client.scripted.ScriptedPlacement.route;
+import static io.flaredb.client.scripted.ScriptedPlacementDriver.route;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
@@ -33,7 +33,7 @@ import org.junit.jupiter.api.Test;
 /** Range deletes, reverse scans and batch gets when regions fail or their routes are stale. */
 class RangeRoutingTest extends SingleStoreFixture {
     private static final Step DISK_FULL =
-            new Step.Refuse(
+            new Step.Reject(
                     RegionError.newBuilder()
                             .setStoreNotWritable(
                                     StoreNotWritable.newBuilder().setReason("disk full"))
@@ -50,7 +50,7 @@ class RangeRoutingTest extends SingleStoreFixture {
 
     /** The store reports that the only region known to the client has been split at "m". */
     private Step splitAtM() {
-        return new Step.Refuse(
+        return new Step.Reject(
                 RegionError.newBuilder()
                         .setEpochNotMatch(
                                 EpochNotMatch.newBuilder()
@@ -137,15 +137,15 @@ class RangeRoutingTest extends SingleStoreFixture {
                                         storeServer.address()))
                         .toList();
         CompletableFuture<Void> release = new CompletableFuture<>();
-        store.fromNowOn(new Step.AnswerAfter(release));
-        try (FlareDb limited = connect(PATIENT.withMaxInFlight(1))) {
+        store.fromNowOn(new Step.RespondAfter(release));
+        try (FlareDb limited = connect(LONG_TIMEOUT.withMaxInFlight(1))) {
             CompletableFuture<Void> deletion = limited.raw().async().deleteRange(KeyRange.ALL);
-            await().atMost(PATIENT.timeout()).until(() -> regionsAddressed() >= 16);
+            await().atMost(LONG_TIMEOUT.timeout()).until(() -> regionsAddressed() >= 16);
             assertThat(regionsAddressed()).isEqualTo(16);
 
             release.complete(null);
 
-            assertThat(deletion).succeedsWithin(PATIENT.timeout());
+            assertThat(deletion).succeedsWithin(LONG_TIMEOUT.timeout());
         }
         assertThat(regionsAddressed()).isEqualTo(regions);
         assertThat(store.raw).isEmpty();
@@ -158,7 +158,7 @@ class RangeRoutingTest extends SingleStoreFixture {
     @Test
     void scansInReverseWhenRouteIsStale() {
         store.then(splitAtM());
-        store.answerEntries = 1;
+        store.maxResponseEntries = 1;
 
         assertThat(db.raw().scan(KeyRange.ALL, ScanOptions.DEFAULT.withReverse(true)))
                 .extracting(entry -> entry.key().utf8())

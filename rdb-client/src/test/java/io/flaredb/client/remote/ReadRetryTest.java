@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** A read changes nothing, so it is tried again until its deadline. */
+/** Reads have no side effects, so they are retried until their deadline. */
 class ReadRetryTest extends SingleStoreFixture {
     @ParameterizedTest
     @EnumSource(
@@ -31,7 +31,7 @@ class ReadRetryTest extends SingleStoreFixture {
                 "CANCELLED",
                 "RESOURCE_EXHAUSTED"
             })
-    void readsAgainAfterAFailure(Status.Code code) {
+    void retriesReadAfterTransientFailure(Status.Code code) {
         store.raw.put(KEY, VALUE);
         store.then(new Step.Fail(code.toStatus()), new Step.Fail(code.toStatus()));
 
@@ -40,28 +40,31 @@ class ReadRetryTest extends SingleStoreFixture {
     }
 
     @Test
-    void readsAgainWhenTheConnectionBreaks() {
+    void retriesReadWhenConnectionFails() {
         store.raw.put(KEY, VALUE);
         store.then(new Step.ApplyAndHang());
         CompletableFuture<Optional<Bytes>> get = db.raw().async().get(KEY);
         await().until(() -> store.calls() == 1);
 
-        storeServer.goAway();
-        storeServer.comeBack();
+        storeServer.stop();
+        storeServer.restart();
 
         assertThat(get.join()).contains(VALUE);
     }
 
-    /** As a host does whose process hangs: if its power is cut then, nobody ends the connection. */
+    /**
+     * Simulates a host whose process hangs and which then loses power, so the connection is never
+     * closed.
+     */
     @Test
-    void leavesAConnectionThatWasTakenAndNeverGreeted() throws Exception {
+    void abandonsConnectionWhoseHandshakeNeverCompletes() throws Exception {
         store.raw.put(KEY, VALUE);
-        storeServer.goAway();
+        storeServer.stop();
         try (SilentHost host = new SilentHost(storeServer.port())) {
-            assertThatThrownBy(() -> impatient().raw().get(KEY))
+            assertThatThrownBy(() -> shortTimeoutClient().raw().get(KEY))
                     .isInstanceOf(UnavailableException.class);
             host.stopListening();
-            storeServer.comeBack();
+            storeServer.restart();
 
             await().atMost(Duration.ofMinutes(1))
                     .ignoreExceptions()
@@ -73,16 +76,16 @@ class ReadRetryTest extends SingleStoreFixture {
     void givesUpAtTheDeadline() {
         store.hangFromNowOn();
 
-        assertThatThrownBy(() -> impatient().raw().get(KEY))
+        assertThatThrownBy(() -> shortTimeoutClient().raw().get(KEY))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage(
                         "store 1 at "
                                 + storeServer.address()
-                                + " has not answered (gave up after 3 s)");
+                                + " has not responded (gave up after 3 s)");
     }
 
     @Test
-    void doesNotReadDamagedDataAgain() {
+    void doesNotRetryAfterDataLoss() {
         store.then(new Step.Fail(Status.DATA_LOSS.withDescription("checksum of block 7")));
 
         assertThatThrownBy(() -> db.raw().get(KEY))

@@ -12,7 +12,7 @@ import io.grpc.Status;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** What operators do by hand: it goes to the leader of the region, wherever that is. */
+/** Administrative requests are sent to the region's current leader. */
 class RegionAdminTest extends ReplicatedFixture {
     private static final GetHashResponse CHECK =
             GetHashResponse.newBuilder()
@@ -31,33 +31,33 @@ class RegionAdminTest extends ReplicatedFixture {
     }
 
     @Test
-    void asksTheLeader() {
+    void sendsChangesToLeader() {
         db.cluster().transferLeader(1, 2);
         db.cluster().addPeer(1, 4);
         db.cluster().async().removePeer(1, 3).join();
 
-        assertThat(firstRegions.asked).containsExactly("transfer 2", "add 4", "remove 3");
+        assertThat(firstRegions.requests).containsExactly("transfer 2", "add 4", "remove 3");
         assertThat(firstRegions.contexts).allMatch(context -> context.getRegionId() == 1);
     }
 
     @Test
     void followsTheLeader() {
-        firstRegions.refusal = notLeader(3);
+        firstRegions.rejection = notLeader(3);
         db.cluster().transferLeader(1, 2);
 
-        assertThat(firstRegions.asked).isEmpty();
-        assertThat(thirdRegions.asked).containsExactly("transfer 2");
+        assertThat(firstRegions.requests).isEmpty();
+        assertThat(thirdRegions.requests).containsExactly("transfer 2");
     }
 
     @Test
-    void saysThatThereIsNoSuchRegion() {
+    void rejectsUnknownRegion() {
         assertThatThrownBy(() -> db.cluster().addPeer(9, 1))
                 .isInstanceOf(InvalidRequestException.class)
-                .hasMessage("there is no region 9");
+                .hasMessage("region 9 does not exist");
     }
 
     @Test
-    void saysWhyTheLeaderRefused() {
+    void reportsLeadersRejectionReason() {
         firstRegions.failure = Status.INVALID_ARGUMENT.withDescription("store 2 has a peer");
         assertThatThrownBy(() -> db.cluster().addPeer(1, 2))
                 .isInstanceOf(InvalidRequestException.class)
@@ -65,7 +65,7 @@ class RegionAdminTest extends ReplicatedFixture {
     }
 
     @Test
-    void doesNotGuessWhatBecameOfAChange() {
+    void reportsUnknownOutcomeOfSentChange() {
         firstRegions.failure = Status.UNAVAILABLE.withDescription("store 4 does not catch up");
         assertThatThrownBy(() -> db.cluster().addPeer(1, 4))
                 .isInstanceOf(OutcomeUnknownException.class)
@@ -73,11 +73,11 @@ class RegionAdminTest extends ReplicatedFixture {
                         "the change was sent and may have happened, or may still happen: store 1 at"
                                 + " %s is unavailable: store 4 does not catch up",
                         storeServer.address());
-        assertThat(firstRegions.asked).hasSize(1);
+        assertThat(firstRegions.requests).hasSize(1);
     }
 
     @Test
-    void findsReplicasEqual() {
+    void reportsConsistentReplicas() {
         ConsistencyReport check = db.cluster().checkRegion(1);
 
         assertThat(check.index()).isEqualTo(70);
@@ -101,7 +101,7 @@ class RegionAdminTest extends ReplicatedFixture {
     }
 
     @Test
-    void comparesNothingThatWasLookedAtApart() {
+    void doesNotCompareChecksumsFromDifferentLogIndexes() {
         thirdRegions.check = CHECK.toBuilder().setIndex(71).build();
 
         ConsistencyReport check = db.cluster().checkRegion(1);
@@ -109,13 +109,14 @@ class RegionAdminTest extends ReplicatedFixture {
         assertThat(check.replicas().get(2))
                 .isEqualTo(
                         new ConsistencyReport.Missing(
-                                3, "looked at log index 71, another replica at 70"));
+                                3,
+                                "computed its checksum at log index 71, but another replica used index 70"));
         assertThat(check.isConsistent()).isFalse();
     }
 
     @Test
-    void tellsOfAReplicaThatCannotBeAsked() {
-        secondServer.goAway();
+    void reportsUnreachableReplicaAsMissing() {
+        secondServer.stop();
 
         ConsistencyReport check = db.cluster().checkRegion(1);
 
@@ -131,16 +132,16 @@ class RegionAdminTest extends ReplicatedFixture {
     }
 
     @Test
-    void waitsForASlowReplicaUntilItsTimeoutIsNear() {
+    void reportsSlowReplicaAsMissingBeforeDeadline() {
         secondRegions.check = null;
 
-        ConsistencyReport check = impatient().cluster().checkRegion(1);
+        ConsistencyReport check = shortTimeoutClient().cluster().checkRegion(1);
 
         assertThat(check.replicas())
                 .containsExactly(
                         new ConsistencyReport.Computed(1, -7, 3, 4),
                         new ConsistencyReport.Missing(
-                                2, "store 2 at " + secondServer.address() + " has not answered"),
+                                2, "store 2 at " + secondServer.address() + " has not responded"),
                         new ConsistencyReport.Computed(3, -7, 3, 4));
     }
 }

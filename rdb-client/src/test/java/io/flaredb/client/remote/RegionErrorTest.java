@@ -1,6 +1,6 @@
 package io.flaredb.client.remote;
 
-import static io.flaredb.client.scripted.ScriptedPlacement.route;
+import static io.flaredb.client.scripted.ScriptedPlacementDriver.route;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -26,9 +26,11 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** A region error says that nothing has happened: it is heeded, and the request sent again. */
+/**
+ * A region error means that the request had no effect. The client updates its routes and retries.
+ */
 class RegionErrorTest extends SingleStoreFixture {
-    static Stream<RegionError> passing() {
+    static Stream<RegionError> transientErrors() {
         return Stream.of(
                 RegionError.newBuilder().setNotLeader(NotLeader.getDefaultInstance()).build(),
                 RegionError.newBuilder()
@@ -41,7 +43,7 @@ class RegionErrorTest extends SingleStoreFixture {
                         .setKeyNotInRegion(KeyNotInRegion.getDefaultInstance())
                         .build(),
                 busy(1),
-                RegionError.getDefaultInstance()); // of a newer server
+                RegionError.getDefaultInstance()); // an error type from a newer server
     }
 
     private static RegionError busy(long backoffMs) {
@@ -51,9 +53,9 @@ class RegionErrorTest extends SingleStoreFixture {
     }
 
     @ParameterizedTest
-    @MethodSource("passing")
-    void sendsAWriteAgainThatWasTurnedAway(RegionError error) {
-        store.then(new Step.Refuse(error), new Step.Refuse(error));
+    @MethodSource("transientErrors")
+    void retriesWriteAfterTransientRegionError(RegionError error) {
+        store.then(new Step.Reject(error), new Step.Reject(error));
 
         db.raw().put(KEY, VALUE);
 
@@ -62,26 +64,26 @@ class RegionErrorTest extends SingleStoreFixture {
     }
 
     @Test
-    void saysThatTheRegionKeptTurningItAway() {
-        store.refuseFromNowOn(busy(0));
+    void reportsLastRegionErrorAtDeadline() {
+        store.rejectFromNowOn(busy(0));
 
-        assertTurnedAway(
-                () -> impatient().raw().put(KEY, VALUE),
+        assertUnavailable(
+                () -> shortTimeoutClient().raw().put(KEY, VALUE),
                 "store 1 at " + storeServer.address() + " is busy (gave up after 3 s)");
     }
 
     @Test
-    void doesNotWaitForAStoreThatAsksForMoreTimeThanThereIs() {
-        store.then(new Step.Refuse(busy(60_000)));
+    void failsImmediatelyWhenBackoffExceedsDeadline() {
+        store.then(new Step.Reject(busy(60_000)));
 
         assertThatThrownBy(() -> db.raw().put(KEY, VALUE)).isInstanceOf(UnavailableException.class);
         assertThat(store.calls()).isEqualTo(1);
     }
 
     @Test
-    void saysWhyAStoreDoesNotWrite() {
+    void reportsWhyStoreIsNotWritable() {
         store.then(
-                new Step.Refuse(
+                new Step.Reject(
                         RegionError.newBuilder()
                                 .setStoreNotWritable(
                                         StoreNotWritable.newBuilder().setReason("disk full"))
@@ -89,26 +91,26 @@ class RegionErrorTest extends SingleStoreFixture {
 
         assertThatThrownBy(() -> db.raw().put(KEY, VALUE))
                 .isInstanceOf(RequestRejectedException.class)
-                .hasMessage("store 1 at " + storeServer.address() + " refuses writes: disk full");
+                .hasMessage("store 1 at " + storeServer.address() + " rejects writes: disk full");
     }
 
     @Test
-    void saysThatAStoreBelongsToAnotherCluster() {
-        store.refuseFromNowOn(
+    void reportsClusterMismatch() {
+        store.rejectFromNowOn(
                 RegionError.newBuilder()
                         .setClusterMismatch(ClusterMismatch.newBuilder().setClusterId(5))
                         .build());
 
-        assertTurnedAway(
-                () -> impatient().raw().get(KEY),
+        assertUnavailable(
+                () -> shortTimeoutClient().raw().get(KEY),
                 "store 1 at "
                         + storeServer.address()
-                        + " belongs to cluster 5: this client works with cluster 77"
-                        + " (gave up after 3 s)");
+                        + " belongs to cluster 5, but this client is bound to"
+                        + " cluster 77 (gave up after 3 s)");
     }
 
     @Test
-    void takesOverTheRegionsThatAnEpochErrorTellsOf() {
+    void cachesRegionsFromEpochMismatch() {
         db.raw().put(KEY, VALUE);
         int lookups = placement.lookups.get();
         List<RegionRoute> split =
@@ -116,7 +118,7 @@ class RegionErrorTest extends SingleStoreFixture {
                         route(1, "", "m", 2, 1, storeServer.address()),
                         route(2, "m", "", 2, 1, storeServer.address()));
         store.then(
-                new Step.Refuse(
+                new Step.Reject(
                         RegionError.newBuilder()
                                 .setEpochNotMatch(
                                         EpochNotMatch.newBuilder()
@@ -137,16 +139,18 @@ class RegionErrorTest extends SingleStoreFixture {
     void followsTheLeader() {
         ScriptedStore leader = new ScriptedStore();
         try (ScriptedServer leaderServer = ScriptedServer.start(leader)) {
-            RegionRoute led = route(1, "", "", 1, 2, leaderServer.address());
-            RegionRoute mistaken =
+            RegionRoute leaderRoute = route(1, "", "", 1, 2, leaderServer.address());
+            RegionRoute staleRoute =
                     route(1, "", "", 1, 1, storeServer.address()).toBuilder()
-                            .addStores(led.getStores(0))
+                            .addStores(leaderRoute.getStores(0))
                             .build();
-            placement.routes = List.of(mistaken);
+            placement.routes = List.of(staleRoute);
             store.then(
-                    new Step.Refuse(
+                    new Step.Reject(
                             RegionError.newBuilder()
-                                    .setNotLeader(NotLeader.newBuilder().setLeader(led.getLeader()))
+                                    .setNotLeader(
+                                            NotLeader.newBuilder()
+                                                    .setLeader(leaderRoute.getLeader()))
                                     .build()));
 
             db.raw().put(KEY, VALUE);
@@ -159,7 +163,7 @@ class RegionErrorTest extends SingleStoreFixture {
     }
 
     @Test
-    void sendsClusterRegionAndEpochAlong() {
+    void sendsClusterIdRegionIdAndEpoch() {
         db.raw().put(KEY, VALUE);
 
         assertThat(store.contexts.get(0).getClusterId()).isEqualTo(77);

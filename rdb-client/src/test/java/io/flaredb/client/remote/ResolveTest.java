@@ -1,6 +1,6 @@
 package io.flaredb.client.remote;
 
-import static io.flaredb.client.scripted.ScriptedRequests.forgotten;
+import static io.flaredb.client.scripted.ScriptedSessionTable.sessionExpired;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
@@ -31,45 +31,45 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** What an exception of unknown outcome finds out when it is asked. */
+/** Tests {@link OutcomeUnknownException#resolve} against a remote store. */
 class ResolveTest extends SingleStoreFixture {
     private static final Step HANG = new Step.ApplyAndHang();
     private static final Step NEVER_ARRIVES = new Step.Fail(Status.UNAVAILABLE);
-    private static final Step WELL = new Step.Answer();
+    private static final Step RESPOND = new Step.Respond();
 
     private final ExecutorService executor =
             Executors.newSingleThreadExecutor(task -> new Thread(task, "my-own-thread"));
 
     @BeforeEach
-    void beImpatient() {
-        impatient();
-        await().ignoreExceptions().until(() -> db.raw().get(KEY).isEmpty()); // it is connected
+    void connectWithShortTimeout() {
+        shortTimeoutClient();
+        await().ignoreExceptions().until(() -> db.raw().get(KEY).isEmpty()); // opens the connection
     }
 
     @AfterEach
-    void endExecutor() {
+    void shutDownExecutor() {
         executor.shutdown();
     }
 
-    /** The deadline of a write ends while the store does this; afterwards it is well again. */
-    private OutcomeUnknownException unknown(Step what, Runnable write) {
-        store.fromNowOn(what);
+    /** Lets a write time out while the store follows this step, then restores normal behavior. */
+    private OutcomeUnknownException unknown(Step step, Runnable write) {
+        store.fromNowOn(step);
         OutcomeUnknownException unknown =
                 catchThrowableOfType(OutcomeUnknownException.class, write::run);
         assertThat(unknown).hasMessageEndingWith(" (gave up after 3 s)");
-        store.fromNowOn(WELL);
+        store.fromNowOn(RESPOND);
         return unknown;
     }
 
     @Test
-    void findsThatASwapHasHappened() {
+    void resolvesAppliedCompareAndSwap() {
         OutcomeUnknownException unknown = unknown(HANG, () -> db.cas().put(KEY, 0, VALUE));
 
         assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Swap(new CasResult.Swapped(1)));
     }
 
     @Test
-    void findsThatASwapMetAConflict() {
+    void resolvesConflict() {
         store.cas.put(KEY, new VersionedValue(10, VALUE));
         OutcomeUnknownException unknown = unknown(HANG, () -> db.cas().put(KEY, 5, VALUE));
 
@@ -82,7 +82,7 @@ class ResolveTest extends SingleStoreFixture {
     }
 
     @Test
-    void findsThatABatchHasHappened() {
+    void resolvesAppliedCasBatch() {
         List<CasOperation> batch =
                 List.of(CasOperation.swap(KEY, 0, VALUE), CasOperation.check(VALUE, 0));
         OutcomeUnknownException unknown = unknown(HANG, () -> db.cas().batch(batch));
@@ -94,7 +94,7 @@ class ResolveTest extends SingleStoreFixture {
     }
 
     @Test
-    void findsThatRawWritesHaveHappened() {
+    void resolvesAppliedRawWrites() {
         assertThat(unknown(HANG, () -> db.raw().put(KEY, VALUE)).resolve())
                 .isEqualTo(new WriteOutcome.Written());
         assertThat(unknown(HANG, () -> db.raw().batchPut(Map.of(KEY, VALUE))).resolve())
@@ -102,26 +102,26 @@ class ResolveTest extends SingleStoreFixture {
     }
 
     @Test
-    void findsThatAnUpdateHasHappened() {
-        store.then(WELL); // it reads
+    void resolvesAppliedUpdate() {
+        store.then(RESPOND); // the update's read
         OutcomeUnknownException unknown = unknown(HANG, () -> db.cas().update(KEY, v -> VALUE));
 
         assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Swap(new CasResult.Swapped(1)));
     }
 
     @Test
-    void seesToItThatAWriteWhichHasNotHappenedNeverDoes() {
+    void fencesUnappliedWrite() {
         OutcomeUnknownException unknown = unknown(NEVER_ARRIVES, () -> db.raw().put(KEY, VALUE));
         assertThat(store.raw).isEmpty();
 
         assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.NotApplied());
         int calls = store.calls();
         assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.NotApplied());
-        assertThat(store.calls()).isEqualTo(calls); // it is final
+        assertThat(store.calls()).isEqualTo(calls); // the outcome is cached
     }
 
     @Test
-    void keepsTheNumberInFlightUntilThen() {
+    void keepsRequestIdInFlightUntilResolved() {
         OutcomeUnknownException unknown = unknown(HANG, () -> db.raw().put(KEY, VALUE));
         db.raw().put(KEY, VALUE);
         RequestId before = store.ids.get(store.ids.size() - 1);
@@ -135,7 +135,7 @@ class ResolveTest extends SingleStoreFixture {
     }
 
     @Test
-    void asksAgainUntilThereIsAnAnswer() {
+    void retriesResolutionUntilStoreResponds() {
         OutcomeUnknownException unknown = unknown(HANG, () -> db.raw().put(KEY, VALUE));
         store.then(NEVER_ARRIVES, NEVER_ARRIVES);
 
@@ -143,7 +143,7 @@ class ResolveTest extends SingleStoreFixture {
     }
 
     @Test
-    void canBeAskedAgainWhereNoAnswerCame() {
+    void canResolveAgainAfterTimeout() {
         OutcomeUnknownException unknown = unknown(HANG, () -> db.raw().put(KEY, VALUE));
 
         OutcomeUnknownException still = unknown(NEVER_ARRIVES, unknown::resolve);
@@ -154,17 +154,17 @@ class ResolveTest extends SingleStoreFixture {
     }
 
     @Test
-    void saysThatTheRegionHasForgotten() {
+    void reportsExpiredSession() {
         OutcomeUnknownException unknown = unknown(HANG, () -> db.raw().put(KEY, VALUE));
-        store.refuseFromNowOn(forgotten(5));
+        store.rejectFromNowOn(sessionExpired(5));
 
         assertThatThrownBy(unknown::resolve)
                 .isInstanceOf(OutcomeUnknownException.class)
-                .hasMessageContaining("region 1 has forgotten the number of the write");
+                .hasMessageContaining("the session of the write has expired in region 1");
     }
 
     @Test
-    void saysThatTheClientIsClosed() {
+    void reportsClosedClient() {
         OutcomeUnknownException unknown = unknown(HANG, () -> db.raw().put(KEY, VALUE));
         db.close();
 
@@ -174,18 +174,18 @@ class ResolveTest extends SingleStoreFixture {
     }
 
     @Test
-    void resolvesWithoutBlockingOnTheExecutorOfTheOptions() {
-        try (FlareDb own = connect(IMPATIENT.withExecutor(executor))) {
+    void resolvesAsynchronouslyOnConfiguredExecutor() {
+        try (FlareDb client = connect(SHORT_TIMEOUT.withExecutor(executor))) {
             store.fromNowOn(HANG);
             AtomicReference<String> ranOn = new AtomicReference<>();
 
             WriteOutcome resolution =
-                    own.raw()
+                    client.raw()
                             .async()
                             .put(KEY, VALUE)
                             .<WriteOutcome>thenApply(done -> new WriteOutcome.NotApplied())
                             .exceptionallyCompose(error -> {
-                                store.fromNowOn(WELL);
+                                store.fromNowOn(RESPOND);
                                 return ((OutcomeUnknownException) Futures.unwrap(error))
                                         .resolveAsync()
                                         .whenComplete((r, e) ->
@@ -199,17 +199,17 @@ class ResolveTest extends SingleStoreFixture {
     }
 
     @Test
-    void resolvesByBlockingOnTheExecutorOfTheOptions() {
-        try (FlareDb own = connect(IMPATIENT.withExecutor(executor))) {
+    void allowsBlockingResolveOnConfiguredExecutor() {
+        try (FlareDb client = connect(SHORT_TIMEOUT.withExecutor(executor))) {
             store.fromNowOn(HANG);
 
             WriteOutcome resolution =
-                    own.raw()
+                    client.raw()
                             .async()
                             .put(KEY, VALUE)
                             .<WriteOutcome>thenApply(done -> new WriteOutcome.NotApplied())
                             .exceptionally(error -> {
-                                store.fromNowOn(WELL);
+                                store.fromNowOn(RESPOND);
                                 return ((OutcomeUnknownException) Futures.unwrap(error)).resolve();
                             })
                             .join();
@@ -221,12 +221,12 @@ class ResolveTest extends SingleStoreFixture {
     @Test
     void waitsForAWriteWhoseCallerWasInterrupted() throws Exception {
         db.close();
-        db = connect(PATIENT);
+        db = connect(LONG_TIMEOUT);
         store.fromNowOn(HANG);
         OutcomeUnknownException unknown = interrupted(() -> db.cas().put(KEY, 0, VALUE), 1);
-        store.fromNowOn(WELL);
+        store.fromNowOn(RESPOND);
 
-        Thread.currentThread().interrupt(); // as the caller's is
+        Thread.currentThread().interrupt(); // as in the interrupted caller
         WriteOutcome resolution = unknown.resolve();
         assertThat(Thread.interrupted()).isTrue();
         assertThat(resolution).isEqualTo(new WriteOutcome.Swap(new CasResult.Swapped(1)));
@@ -235,41 +235,41 @@ class ResolveTest extends SingleStoreFixture {
     @Test
     void waitsForAnUpdateWhoseCallerWasInterrupted() throws Exception {
         db.close();
-        db = connect(PATIENT);
+        db = connect(LONG_TIMEOUT);
         store.cas.put(KEY, new VersionedValue(7, VALUE));
-        store.then(WELL); // it reads
+        store.then(RESPOND); // the update's read
         store.fromNowOn(HANG);
         OutcomeUnknownException unknown =
                 interrupted(() -> db.cas().update(KEY, Optional::orElseThrow), 2);
-        store.fromNowOn(WELL);
+        store.fromNowOn(RESPOND);
 
         assertThat(unknown.resolve()).isEqualTo(new WriteOutcome.Swap(new CasResult.Swapped(8)));
     }
 
     @Test
-    void resolvesOnTheExecutorOfTheOptionsAfterAnInterrupt() throws Exception {
-        withExecutor(PATIENT);
+    void resolvesOnConfiguredExecutorAfterInterrupt() throws Exception {
+        withExecutor(LONG_TIMEOUT);
         store.fromNowOn(HANG);
         OutcomeUnknownException unknown = interrupted(() -> db.cas().put(KEY, 0, VALUE), 1);
-        OutcomeUnknownException asking = interrupted(unknown::resolve, 0);
-        assertThat(whereItResolves(asking)).isEqualTo("my-own-thread");
+        OutcomeUnknownException interruptedResolution = interrupted(unknown::resolve, 0);
+        assertThat(resolvingThread(interruptedResolution)).isEqualTo("my-own-thread");
 
-        store.then(WELL); // it reads
+        store.then(RESPOND); // the update's read
         store.fromNowOn(HANG);
-        assertThat(whereItResolves(interrupted(() -> db.cas().update(KEY, v -> VALUE), 2)))
+        assertThat(resolvingThread(interrupted(() -> db.cas().update(KEY, v -> VALUE), 2)))
                 .isEqualTo("my-own-thread");
     }
 
     @Test
-    void resolvesOnTheExecutorOfTheOptionsWhereNoAnswerCameBefore() {
-        withExecutor(IMPATIENT);
+    void resolvesOnConfiguredExecutorAfterFailedResolution() {
+        withExecutor(SHORT_TIMEOUT);
         OutcomeUnknownException unknown = unknown(HANG, () -> db.raw().put(KEY, VALUE));
 
         OutcomeUnknownException still =
                 unknown(NEVER_ARRIVES, () -> joined(unknown.resolveAsync()));
         OutcomeUnknownException again = unknown(NEVER_ARRIVES, still::resolve);
 
-        assertThat(whereItResolves(again)).isEqualTo("my-own-thread");
+        assertThat(resolvingThread(again)).isEqualTo("my-own-thread");
     }
 
     private void withExecutor(FlareDbOptions options) {
@@ -285,17 +285,20 @@ class ResolveTest extends SingleStoreFixture {
         }
     }
 
-    /** The thread that a dependent runs on; the store answers once there is one. */
-    private String whereItResolves(OutcomeUnknownException unknown) {
+    /**
+     * Returns the name of the thread that runs a dependent stage. The store responds only after the
+     * stage is attached.
+     */
+    private String resolvingThread(OutcomeUnknownException unknown) {
         CompletableFuture<String> thread;
         synchronized (store) {
             thread = unknown.resolveAsync().thenApply(r -> Thread.currentThread().getName());
-            store.fromNowOn(WELL);
+            store.fromNowOn(RESPOND);
         }
         return thread.join();
     }
 
-    /** Interrupts a write once the store has been called as often. */
+    /** Interrupts a write after the store has received the given number of calls. */
     private OutcomeUnknownException interrupted(Runnable write, int calls)
             throws InterruptedException {
         AtomicReference<OutcomeUnknownException> thrown = new AtomicReference<>();
@@ -313,7 +316,7 @@ class ResolveTest extends SingleStoreFixture {
     }
 
     @Test
-    void hasNobodyToAskAboutAChangeOfARegion() {
+    void cannotResolveWithoutResolver() {
         OutcomeUnknownException unknown = new OutcomeUnknownException("it was sent");
 
         assertThatThrownBy(unknown::resolve)

@@ -8,7 +8,7 @@ import io.flaredb.client.KeyValue;
 import io.flaredb.client.RawKv;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.scripted.ReplicatedFixture;
-import io.flaredb.client.scripted.ScriptedPlacement;
+import io.flaredb.client.scripted.ScriptedPlacementDriver;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.proto.kv.EpochNotMatch;
 import io.flaredb.proto.kv.KeyNotInRegion;
@@ -18,12 +18,12 @@ import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Reads that any replica may answer. */
+/** Tests stale reads, which any replica may serve. */
 class StaleReadTest extends ReplicatedFixture {
     @BeforeEach
-    void answerReads() {
-        second.refuseFromNowOn(null);
-        third.refuseFromNowOn(null);
+    void serveReadsOnFollowers() {
+        second.rejectFromNowOn(null);
+        third.rejectFromNowOn(null);
     }
 
     @Test
@@ -52,15 +52,15 @@ class StaleReadTest extends ReplicatedFixture {
         assertThat(counter).isEqualTo(new VersionedValue(1, Bytes.utf8("1")));
         assertThat(store.raw).containsEntry(KEY, VALUE);
         assertThat(store.contexts.get(0).getStaleRead()).isFalse();
-        assertThat(second.calls() + third.calls()).isLessThanOrEqualTo(1); // read by the update
+        assertThat(second.calls() + third.calls()).isLessThanOrEqualTo(1); // the update's read
     }
 
     @Test
-    void goesOnWithOneReplicaLeft() {
+    void readsFromLastRemainingReplica() {
         db.raw().put(KEY, VALUE);
-        placementServer.goAway();
-        storeServer.goAway();
-        thirdServer.goAway();
+        placementServer.stop();
+        storeServer.stop();
+        thirdServer.stop();
 
         for (int i = 0; i < 5; i++) {
             assertThat(db.raw().stale().get(KEY)).contains(VALUE);
@@ -68,12 +68,12 @@ class StaleReadTest extends ReplicatedFixture {
     }
 
     @Test
-    void doesNotUnlearnFromAReplicaThatIsBehind() {
-        placement.routes = List.of(ScriptedPlacement.replicated(2, 1, addresses()));
+    void ignoresOlderEpochFromLaggingReplica() {
+        placement.routes = List.of(ScriptedPlacementDriver.replicated(2, 1, addresses()));
         db.raw().put(KEY, VALUE);
-        var older = ScriptedPlacement.replicated(1, 1, addresses()).getRegion();
+        var older = ScriptedPlacementDriver.replicated(1, 1, addresses()).getRegion();
         Step behind =
-                new Step.Refuse(
+                new Step.Reject(
                         RegionError.newBuilder()
                                 .setEpochNotMatch(
                                         EpochNotMatch.newBuilder().addCurrentRegions(older))
@@ -91,18 +91,18 @@ class StaleReadTest extends ReplicatedFixture {
     }
 
     @Test
-    void doesNotReadWhereAStoreServedWhoseAddressIsAnothersNow() {
+    void avoidsAddressThatStoreNoLongerOwns() {
         db.raw().put(KEY, VALUE);
         placement.routes =
                 List.of(
-                        ScriptedPlacement.replicated(
+                        ScriptedPlacementDriver.replicated(
                                 1, 2, "", secondServer.address(), thirdServer.address()));
         store.then(
-                new Step.Refuse(
+                new Step.Reject(
                         RegionError.newBuilder()
                                 .setKeyNotInRegion(KeyNotInRegion.getDefaultInstance())
                                 .build()));
-        db.raw().put(KEY, VALUE); // the client has to look the region up
+        db.raw().put(KEY, VALUE); // forces a region lookup
         int before = store.calls();
 
         for (int i = 0; i < 6; i++) {

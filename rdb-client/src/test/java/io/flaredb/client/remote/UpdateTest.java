@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Compare-and-swap, and the loop that is built on it. */
+/** Tests compare-and-swap and the update loop that is built on it. */
 class UpdateTest extends SingleStoreFixture {
     private static Bytes plusOne(Optional<Bytes> value) {
         long current = value.map(bytes -> Long.parseLong(bytes.utf8())).orElse(0L);
@@ -34,7 +34,7 @@ class UpdateTest extends SingleStoreFixture {
     }
 
     @Test
-    void saysAtWhichVersionAConflictIs() {
+    void conflictReportsCurrentVersion() {
         store.cas.put(KEY, new VersionedValue(10, VALUE));
 
         assertThat(db.cas().put(KEY, 5, Bytes.utf8("w")))
@@ -52,7 +52,7 @@ class UpdateTest extends SingleStoreFixture {
     }
 
     @Test
-    void losesNoUpdateAmongMany() throws Exception {
+    void losesNoConcurrentUpdate() throws Exception {
         int threads = 8;
         int each = 25;
         List<Thread> running = new ArrayList<>();
@@ -92,7 +92,7 @@ class UpdateTest extends SingleStoreFixture {
     }
 
     @Test
-    void throwsWhatTheFunctionThrows() {
+    void rethrowsExceptionOfFunction() {
         IllegalStateException own = new IllegalStateException("no");
 
         assertThatThrownBy(() ->
@@ -108,39 +108,41 @@ class UpdateTest extends SingleStoreFixture {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void doesNotTakeAWriteOfTheFunctionForItsOwn(boolean joined) {
-        OutcomeUnknownException open = new OutcomeUnknownException("of another key");
+    void wrapsUnknownOutcomeOfFunctionsOwnWrite(boolean joined) {
+        OutcomeUnknownException unknown = new OutcomeUnknownException("of another key");
 
         assertThatThrownBy(() ->
                         db.cas()
                                 .update(
                                         KEY,
                                         value -> {
-                                            throw joined ? new CompletionException(open) : open;
+                                            throw joined
+                                                    ? new CompletionException(unknown)
+                                                    : unknown;
                                         }))
                 .isInstanceOf(UnavailableException.class)
-                .hasRootCause(open)
-                .hasMessageContaining("key \"k\" is as it was");
+                .hasRootCause(unknown)
+                .hasMessageContaining("key \"k\" is unchanged");
         assertThat(store.cas).isEmpty();
     }
 
     @Test
-    void writesNothingOnceTheFunctionHasTakenAllTheTime() {
-        Deadline over = Deadline.after(IMPATIENT.timeout().multipliedBy(2));
+    void doesNotWriteWhenFunctionExceedsDeadline() {
+        Deadline deadline = Deadline.after(SHORT_TIMEOUT.timeout().multipliedBy(2));
         Function<Optional<Bytes>, Bytes> slow =
                 value -> {
-                    await().until(over::isExpired);
+                    await().until(deadline::isExpired);
                     return VALUE;
                 };
 
-        assertThatThrownBy(() -> impatient().cas().update(KEY, slow))
+        assertThatThrownBy(() -> shortTimeoutClient().cas().update(KEY, slow))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessageContaining("no time left");
         assertThat(store.cas).isEmpty();
     }
 
     @Test
-    void checksWhatTheFunctionReturns() {
+    void validatesResultOfFunction() {
         Bytes tooLong = Bytes.wrap(new byte[4 * 1024 * 1024 + 1]);
 
         assertThatThrownBy(() -> db.cas().update(KEY, value -> tooLong))
@@ -149,8 +151,8 @@ class UpdateTest extends SingleStoreFixture {
     }
 
     @Test
-    void repeatsASwapWhoseAnswerIsLostAsItWas() {
-        store.then(new Step.Answer(), new Step.ApplyAndFail(Status.UNAVAILABLE));
+    void retriesLostCompareAndSwapWithoutRerunningFunction() {
+        store.then(new Step.Respond(), new Step.ApplyAndFail(Status.UNAVAILABLE));
         AtomicInteger runs = new AtomicInteger();
 
         VersionedValue updated =
@@ -168,8 +170,8 @@ class UpdateTest extends SingleStoreFixture {
     }
 
     @Test
-    void endsWhenItsCallerIsInterrupted() throws Exception {
-        store.then(new Step.Answer(), new Step.ApplyAndHang());
+    void reportsUnknownOutcomeWhenCallerIsInterrupted() throws Exception {
+        store.then(new Step.Respond(), new Step.ApplyAndHang());
         AtomicReference<Throwable> thrown = new AtomicReference<>();
         Thread caller =
                 new Thread(() -> {
@@ -188,7 +190,7 @@ class UpdateTest extends SingleStoreFixture {
     }
 
     @Test
-    void blocksNoOneWhenTheFunctionOfAnAsynchronousUpdateBlocks() {
+    void allowsBlockingFunctionInAsyncUpdate() {
         CompletableFuture<VersionedValue> outer =
                 db.cas()
                         .async()

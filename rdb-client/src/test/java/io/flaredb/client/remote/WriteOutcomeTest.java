@@ -20,16 +20,16 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** What becomes of a write whose call fails: sent again, refused, or of unknown outcome. */
+/** A write whose call fails is retried, rejected, or reported with an unknown outcome. */
 class WriteOutcomeTest extends SingleStoreFixture {
     @Test
-    void sendsAWriteOnceTheStoreItNeverReachedIsThere() {
-        storeServer.goAway();
+    void sendsWriteWhenStoreBecomesReachable() {
+        storeServer.stop();
 
         CompletableFuture<Void> put = db.raw().async().put(KEY, VALUE);
-        await().until(() -> placement.lookups.get() >= 3); // it has tried, in vain
+        await().until(() -> placement.lookups.get() >= 3); // several attempts have failed
         assertThat(put).isNotDone();
-        storeServer.comeBack();
+        storeServer.restart();
 
         put.join();
         assertThat(store.raw).containsEntry(KEY, VALUE);
@@ -37,10 +37,10 @@ class WriteOutcomeTest extends SingleStoreFixture {
     }
 
     @Test
-    void givesUpOnAStoreThatCannotBeReached() {
-        storeServer.goAway();
+    void failsAsUnavailableWhenStoreIsUnreachable() {
+        storeServer.stop();
 
-        assertThatThrownBy(() -> impatient().raw().put(KEY, VALUE))
+        assertThatThrownBy(() -> shortTimeoutClient().raw().put(KEY, VALUE))
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage(
                         "store 1 at "
@@ -60,7 +60,7 @@ class WriteOutcomeTest extends SingleStoreFixture {
                 "UNAUTHENTICATED"
             },
             mode = EnumSource.Mode.EXCLUDE)
-    void repeatsASentWriteUnderItsNumber(Status.Code code) {
+    void retriesSentWriteWithSameRequestId(Status.Code code) {
         store.then(new Step.ApplyAndFail(code.toStatus().withDescription("lost")));
 
         assertThat(db.cas().put(KEY, 0, VALUE)).isEqualTo(new CasResult.Swapped(1));
@@ -69,10 +69,10 @@ class WriteOutcomeTest extends SingleStoreFixture {
     }
 
     @Test
-    void doesNotGuessTheFateOfASentWrite() {
+    void reportsUnknownOutcomeWhenEveryResponseIsLost() {
         store.fromNowOn(new Step.ApplyAndFail(Status.INTERNAL.withDescription("lost")));
 
-        assertThatThrownBy(() -> impatient().raw().put(KEY, VALUE))
+        assertThatThrownBy(() -> shortTimeoutClient().raw().put(KEY, VALUE))
                 .isInstanceOf(OutcomeUnknownException.class)
                 .hasMessage(
                         "the write was sent and may have happened, or may still happen: store 1"
@@ -82,42 +82,43 @@ class WriteOutcomeTest extends SingleStoreFixture {
     }
 
     @Test
-    void repeatsAWriteWhoseConnectionBreaks() {
+    void retriesWriteWhenConnectionFails() {
         store.then(new Step.ApplyAndHang());
         CompletableFuture<CasResult> put = db.cas().async().put(KEY, 0, VALUE);
         await().until(() -> store.calls() >= 1);
 
-        storeServer.goAway();
-        storeServer.comeBack();
+        storeServer.stop();
+        storeServer.restart();
 
         assertThat(put.join()).isEqualTo(new CasResult.Swapped(1));
     }
 
     @Test
-    void doesNotGuessTheFateOfAWriteThatIsNotAnsweredInTime() {
+    void reportsUnknownOutcomeWhenWriteTimesOut() {
         store.hangFromNowOn();
 
-        assertThatThrownBy(() -> impatient().cas().put(KEY, 0, VALUE))
+        assertThatThrownBy(() -> shortTimeoutClient().cas().put(KEY, 0, VALUE))
                 .isInstanceOf(OutcomeUnknownException.class)
-                .hasMessageContaining("has not answered");
+                .hasMessageContaining("has not responded");
         assertThat(store.ids).extracting(RequestId::getSequence).containsOnly(1L);
     }
 
     @Test
-    void repeatsALargeWriteThatTheStoreHadNoRoomFor() {
+    void retriesLargeWriteAfterPushback() {
         Bytes large = Bytes.wrap(new byte[LargeRequestLimiter.LARGE_BYTES]);
-        store.then(new Step.PutBack(), new Step.PutBack());
+        store.then(new Step.Pushback(), new Step.Pushback());
 
         assertThat(db.cas().put(KEY, 0, large)).isEqualTo(new CasResult.Swapped(1));
-        assertThat(store.streams).hasValue(0); // which it would hold up, or end
+        assertThat(store.streams).hasValue(0); // a large request would block or break the stream
 
-        store.fromNowOn(new Step.PutBack());
-        assertTurnedAway(
-                () -> impatient().raw().put(KEY, large), "has no room for more large requests");
+        store.fromNowOn(new Step.Pushback());
+        assertUnavailable(
+                () -> shortTimeoutClient().raw().put(KEY, large),
+                "has no capacity for more large requests");
     }
 
     @Test
-    void doesNotSendAgainWhatTheStoreFoundInvalid() {
+    void doesNotRetryInvalidWrite() {
         store.then(new Step.Fail(Status.INVALID_ARGUMENT.withDescription("value is odd")));
 
         assertThatThrownBy(() -> db.raw().put(KEY, VALUE))
@@ -127,21 +128,24 @@ class WriteOutcomeTest extends SingleStoreFixture {
     }
 
     @Test
-    void saysWhyTheStoreRefused() {
-        store.then(new Step.Fail(Status.FAILED_PRECONDITION.withDescription("not in the mood")));
+    void reportsStoresRejectionReason() {
+        store.then(new Step.Fail(Status.FAILED_PRECONDITION.withDescription("store is read-only")));
 
         assertThatThrownBy(() -> db.raw().put(KEY, VALUE))
                 .isInstanceOf(RequestRejectedException.class)
-                .hasMessage("store 1 at " + storeServer.address() + " refused: not in the mood");
+                .hasMessage(
+                        "store 1 at "
+                                + storeServer.address()
+                                + " rejected the request: store is read-only");
         assertThat(store.calls()).isEqualTo(1);
     }
 
     @Test
-    void saysThatTheOtherSideIsSomethingElse() {
-        placement.everythingOn(placementServer.address()); // which serves no keys
+    void reportsServerThatIsNotAStore() {
+        placement.everythingOn(placementServer.address()); // it has no key-value service
 
-        assertTurnedAway(
-                () -> impatient().raw().put(KEY, VALUE),
+        assertUnavailable(
+                () -> shortTimeoutClient().raw().put(KEY, VALUE),
                 placementServer.address(),
                 "is another kind of server");
     }

@@ -9,12 +9,12 @@ class BackoffTest {
     void doublesUpToItsBound() {
         Backoff backoff = new Backoff(100, 1_000);
 
-        assertThat(backoff.nextPauseNanos()).isBetween(50L, 100L);
-        assertThat(backoff.nextPauseNanos()).isBetween(100L, 200L);
-        assertThat(backoff.nextPauseNanos()).isBetween(200L, 400L);
-        assertThat(backoff.nextPauseNanos()).isBetween(400L, 800L);
+        assertThat(backoff.nextDelayNanos()).isBetween(50L, 100L);
+        assertThat(backoff.nextDelayNanos()).isBetween(100L, 200L);
+        assertThat(backoff.nextDelayNanos()).isBetween(200L, 400L);
+        assertThat(backoff.nextDelayNanos()).isBetween(400L, 800L);
         for (int i = 0; i < 100; i++) {
-            assertThat(backoff.nextPauseNanos()).isBetween(500L, 1_000L);
+            assertThat(backoff.nextDelayNanos()).isBetween(500L, 1_000L);
         }
     }
 }

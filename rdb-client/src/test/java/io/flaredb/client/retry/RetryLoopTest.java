@@ -23,7 +23,7 @@ import org.junit.jupiter.api.Test;
 class RetryLoopTest {
     private final Timer timer = new Timer("test-timer");
     private final RetryLoop retry = new RetryLoop(timer);
-    private final Deadline later = Deadline.after(Duration.ofSeconds(30));
+    private final Deadline distantDeadline = Deadline.after(Duration.ofSeconds(30));
 
     @AfterEach
     void close() {
@@ -41,73 +41,78 @@ class RetryLoopTest {
     }
 
     @Test
-    void triesUntilItIsDone() {
+    void retriesUntilSuccess() {
         var attempt = failing(new RetryableException("a"), new RetryableException("b"));
 
-        assertThat(retry.run(later, attempt).join()).isEqualTo("done");
+        assertThat(retry.run(distantDeadline, attempt).join()).isEqualTo("done");
     }
 
     @Test
-    void stopsAtAFailureForGood() {
+    void stopsAtPermanentFailure() {
         var attempt = failing(new RetryableException("a"), new RequestRejectedException("no"));
 
-        assertThatThrownBy(retry.run(later, attempt)::join)
+        assertThatThrownBy(retry.run(distantDeadline, attempt)::join)
                 .cause()
                 .isInstanceOf(RequestRejectedException.class)
                 .hasMessage("no");
     }
 
     @Test
-    void takesWhatAnAttemptThrowsForItsFailure() {
+    void treatsThrownExceptionAsFailedAttempt() {
         Supplier<CompletableFuture<String>> attempt =
                 () -> {
                     throw new RequestRejectedException("no");
                 };
-        assertThatThrownBy(retry.run(later, attempt)::join)
+        assertThatThrownBy(retry.run(distantDeadline, attempt)::join)
                 .cause()
                 .isInstanceOf(RequestRejectedException.class);
     }
 
     @Test
-    void doesNotBeginAPauseThatOutlastsTheDeadline() {
+    void skipsBackoffThatExceedsDeadline() {
         long tooLong = TimeUnit.HOURS.toNanos(1);
 
         assertThatThrownBy(
-                        retry.run(later, failing(new RetryableException("busy", tooLong, null)))
+                        retry.run(
+                                        distantDeadline,
+                                        failing(new RetryableException("busy", tooLong, null)))
                                 ::join)
                 .cause()
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage("busy (gave up after 30 s)");
     }
 
-    /** After a garbage collection, say. A write that was refused would end as unknown. */
+    /**
+     * A GC pause can extend a backoff. A late attempt would turn a rejected write into an unknown
+     * outcome.
+     */
     @Test
-    void beginsNoAttemptAfterAPauseThatEndedTooLateForOne() {
-        Deadline soon = Deadline.after(Duration.ofSeconds(1));
+    void startsNoAttemptWhenBackoffEndsTooLate() {
+        Deadline nearDeadline = Deadline.after(Duration.ofSeconds(1));
         long tooLittle = TimeUnit.MILLISECONDS.toNanos(90);
-        timer.after(0, () -> await().until(() -> soon.remainingNanos() < tooLittle));
+        timer.after(0, () -> await().until(() -> nearDeadline.remainingNanos() < tooLittle));
 
-        assertThatThrownBy(retry.run(soon, failing(new RetryableException("busy")))::join)
+        assertThatThrownBy(retry.run(nearDeadline, failing(new RetryableException("busy")))::join)
                 .cause()
                 .isInstanceOf(UnavailableException.class)
                 .hasMessage("busy (gave up after 1 s)");
     }
 
     @Test
-    void tellsOfTheFailureBeforeTheOneThatTheDeadlineCutOff() {
-        Deadline soon = Deadline.after(Duration.ofMillis(100));
+    void reportsPreviousFailureWhenDeadlineInterruptsLastAttempt() {
+        Deadline nearDeadline = Deadline.after(Duration.ofMillis(100));
         Supplier<CompletableFuture<String>> first = failing(new RetryableException("refused"));
         CompletableFuture<String> hanging = new CompletableFuture<>();
         timer.after(
                 TimeUnit.MILLISECONDS.toNanos(150),
-                () -> hanging.completeExceptionally(new RetryableException("no answer")));
+                () -> hanging.completeExceptionally(new RetryableException("no response")));
 
         CompletableFuture<String> result =
                 retry.run(
-                        soon,
+                        nearDeadline,
                         () -> {
-                            CompletableFuture<String> begun = first.get();
-                            return begun.isCompletedExceptionally() ? begun : hanging;
+                            CompletableFuture<String> started = first.get();
+                            return started.isCompletedExceptionally() ? started : hanging;
                         });
 
         assertThatThrownBy(result::join)
@@ -117,57 +122,58 @@ class RetryLoopTest {
     }
 
     @Test
-    void triesNothingAgainOnceClosed() {
+    void doesNotRetryAfterClose() {
         retry.close();
 
-        assertThatThrownBy(retry.run(later, failing(new RetryableException("a")))::join)
+        assertThatThrownBy(retry.run(distantDeadline, failing(new RetryableException("a")))::join)
                 .cause()
                 .isInstanceOf(UnavailableException.class)
-                .hasMessage("the client was closed before an answer came");
+                .hasMessage("the client was closed before a response arrived");
     }
 
     @Test
-    void triesNothingAgainWhereClosingCutsThePauseShort() {
+    void doesNotRetryWhenClosedDuringBackoff() {
         AtomicInteger attempts = new AtomicInteger();
         CompletableFuture<String> result =
                 retry.run(
-                        later,
+                        distantDeadline,
                         () -> {
                             attempts.incrementAndGet();
-                            return CompletableFuture.failedFuture(longPause());
+                            return CompletableFuture.failedFuture(longBackoff());
                         });
 
         retry.close();
-        timer.close(); // which ends the pause
+        timer.close(); // ends the backoff early
 
         assertThat(Futures.failureOf(result))
                 .isInstanceOf(UnavailableException.class)
-                .hasMessage("the client was closed before an answer came");
+                .hasMessage("the client was closed before a response arrived");
         assertThat(attempts).hasValue(1);
     }
 
-    /** Each lets the next one begin, but for the last. */
+    /** Starts an attempt. The first two attempts each start a hedged attempt. */
     private static CompletableFuture<String> oneOfThree(
             List<CompletableFuture<String>> attempts,
-            RetryLoop.AttemptContext turn,
-            RetryableException why) {
-        CompletableFuture<String> begun = new CompletableFuture<>();
-        attempts.add(begun);
+            RetryLoop.AttemptContext context,
+            RetryableException reason) {
+        CompletableFuture<String> started = new CompletableFuture<>();
+        attempts.add(started);
         if (attempts.size() < 3) {
-            turn.goOn(why);
+            context.hedge(reason);
         }
-        return begun;
+        return started;
     }
 
     @Test
-    void takesTheAnswerOfAnAttemptThatWasOvertaken() {
+    void acceptsResultOfSupersededAttempt() {
         List<CompletableFuture<String>> attempts = new CopyOnWriteArrayList<>();
         CompletableFuture<String> result =
                 retry.run(
-                        later, turn -> oneOfThree(attempts, turn, new RetryableException("slow")));
+                        distantDeadline,
+                        context -> oneOfThree(attempts, context, new RetryableException("slow")));
         await().until(() -> attempts.size() == 3);
 
-        attempts.get(0).completeExceptionally(RetryLoop.OVERTAKEN);
+        attempts.get(0).completeExceptionally(RetryLoop.SUPERSEDED);
         assertThat(result).isNotDone();
         attempts.get(1).complete("late");
 
@@ -175,36 +181,38 @@ class RetryLoopTest {
     }
 
     @Test
-    void endsOnceAndTriesNothingAgainWhereAttemptsOverlap() {
+    void completesOnceWhenAttemptsOverlap() {
         List<CompletableFuture<String>> attempts = new CopyOnWriteArrayList<>();
-        List<String> answers = new CopyOnWriteArrayList<>();
+        List<String> results = new CopyOnWriteArrayList<>();
         CompletableFuture<Boolean> result =
                 retry.run(
-                        later,
-                        turn ->
+                        distantDeadline,
+                        context ->
                                 oneOfThree(
-                                        attempts, turn, RetryableException.withoutBackoff("slow")),
-                        answers::add);
+                                        attempts,
+                                        context,
+                                        RetryableException.withoutBackoff("slow")),
+                        results::add);
 
         attempts.get(1).complete("first");
         attempts.get(0).complete("late");
         attempts.get(2).completeExceptionally(RetryableException.withoutBackoff("elsewhere"));
 
         assertThat(result).isCompletedWithValue(true);
-        assertThat(answers).containsExactly("first");
+        assertThat(results).containsExactly("first");
         assertThat(attempts).hasSize(3);
     }
 
     @Test
-    void waitsForAnAttemptThatWasOvertakenToTheEnd() {
-        Deadline soon = Deadline.after(Duration.ofSeconds(1));
+    void waitsForSupersededAttemptUntilDeadline() {
+        Deadline nearDeadline = Deadline.after(Duration.ofSeconds(1));
         CompletableFuture<String> slow = new CompletableFuture<>();
 
         CompletableFuture<String> result =
                 retry.run(
-                        soon,
-                        turn -> {
-                            turn.goOn(longPause()); // there is no time for another
+                        nearDeadline,
+                        context -> {
+                            context.hedge(longBackoff()); // no time remains for another attempt
                             return slow;
                         });
         assertThat(result).isNotDone();
@@ -214,47 +222,48 @@ class RetryLoopTest {
     }
 
     @Test
-    void failsForGoodOnceNoAttemptCanBeAnsweredAnyMore() {
+    void failsPermanentlyOnlyAfterAllAttemptsComplete() {
         List<CompletableFuture<String>> attempts = new CopyOnWriteArrayList<>();
-        Supplier<CompletableFuture<String>> secondRefused =
+        Supplier<CompletableFuture<String>> secondAttemptRejected =
                 () -> {
                     attempts.clear();
                     return retry.run(
-                            later,
-                            turn -> {
-                                CompletableFuture<String> begun = new CompletableFuture<>();
-                                attempts.add(begun);
+                            distantDeadline,
+                            context -> {
+                                CompletableFuture<String> started = new CompletableFuture<>();
+                                attempts.add(started);
                                 if (attempts.size() == 1) {
-                                    turn.goOn(RetryableException.withoutBackoff("slow"));
+                                    context.hedge(RetryableException.withoutBackoff("slow"));
                                 } else {
-                                    begun.completeExceptionally(
+                                    started.completeExceptionally(
                                             new RequestRejectedException("full"));
                                 }
-                                return begun;
+                                return started;
                             });
                 };
 
-        CompletableFuture<String> answered = secondRefused.get();
-        assertThat(answered).isNotDone();
+        CompletableFuture<String> succeeded = secondAttemptRejected.get();
+        assertThat(succeeded).isNotDone();
         attempts.get(0).complete("late");
-        assertThat(answered).isCompletedWithValue("late");
+        assertThat(succeeded).isCompletedWithValue("late");
 
-        CompletableFuture<String> refused = secondRefused.get();
-        assertThat(refused).isNotDone();
-        attempts.get(0).completeExceptionally(RetryLoop.OVERTAKEN);
-        assertThat(Futures.failureOf(refused)).hasMessage("full");
+        CompletableFuture<String> rejected = secondAttemptRejected.get();
+        assertThat(rejected).isNotDone();
+        attempts.get(0).completeExceptionally(RetryLoop.SUPERSEDED);
+        assertThat(Futures.failureOf(rejected)).hasMessage("full");
     }
 
-    private static RetryableException longPause() {
+    private static RetryableException longBackoff() {
         return new RetryableException("busy", TimeUnit.SECONDS.toNanos(20), null);
     }
 
     @Test
-    void makesSomeAttemptsAtOnceAndPausesThen() {
+    void backsOffAfterThreeImmediateRetries() {
         RetryableException hint = RetryableException.withoutBackoff("elsewhere");
-        var done = retry.run(later, failing(hint, hint, hint));
+        var done = retry.run(distantDeadline, failing(hint, hint, hint));
         assertThat(done).isCompletedWithValue("done");
 
-        assertThat(retry.run(later, failing(hint, hint, hint, hint)).join()).isEqualTo("done");
+        assertThat(retry.run(distantDeadline, failing(hint, hint, hint, hint)).join())
+                .isEqualTo("done");
     }
 }

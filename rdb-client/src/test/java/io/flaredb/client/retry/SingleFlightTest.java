@@ -9,31 +9,31 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
 class SingleFlightTest {
-    private final SingleFlight<String> shared = new SingleFlight<>();
+    private final SingleFlight<String> singleFlight = new SingleFlight<>();
 
     @Test
-    void tellsThoseWhoWaitInTheOrderInWhichTheyCame() {
-        CompletableFuture<String> underWay = new CompletableFuture<>();
-        List<Integer> told = new ArrayList<>();
+    void completesWaitersInArrivalOrder() {
+        CompletableFuture<String> inFlight = new CompletableFuture<>();
+        List<Integer> completed = new ArrayList<>();
         for (int i = 0; i < 4; i++) {
-            int who = i;
-            shared.join(() -> underWay).thenRun(() -> told.add(who));
+            int caller = i;
+            singleFlight.join(() -> inFlight).thenRun(() -> completed.add(caller));
         }
 
-        underWay.complete("done");
+        inFlight.complete("done");
 
-        assertThat(told).containsExactly(0, 1, 2, 3);
+        assertThat(completed).containsExactly(0, 1, 2, 3);
     }
 
     @Test
-    void goesOnAfterAnError() {
+    void startsNextCallAfterError() {
         CompletableFuture<String> failed =
-                shared.join(() -> {
+                singleFlight.join(() -> {
                     throw new StackOverflowError();
                 });
 
         assertThat(Futures.failureOf(failed)).isInstanceOf(StackOverflowError.class);
-        assertThat(shared.join(() -> CompletableFuture.completedFuture("done")))
+        assertThat(singleFlight.join(() -> CompletableFuture.completedFuture("done")))
                 .isCompletedWithValue("done");
     }
 }

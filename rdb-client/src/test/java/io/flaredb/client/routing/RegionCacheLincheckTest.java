@@ -13,12 +13,12 @@ import org.jetbrains.lincheck.datastructures.Param;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/**
- * Whatever threads do to a table at once, what they see could come from doing it one after another.
- */
-@Tag("lincheck") // runs in a JVM of its own, see pom.xml
+/** Checks that concurrent operations on the region cache are linearizable. */
+@Tag("lincheck") // runs in a separate JVM; see pom.xml
 class RegionCacheLincheckTest {
-    /** A region before and after a split and a change of its members, and the other half. */
+    /**
+     * A region before and after a split and a membership change, and the other half of the split.
+     */
     private static final List<Route> ROUTES =
             List.of(
                     route(1, "a", "e", 1, 1, 1),
@@ -45,30 +45,30 @@ class RegionCacheLincheckTest {
                 HostAndPort.fromParts("127.0.0.1", (int) store));
     }
 
-    /** Public, as everything in it, since Lincheck makes and calls it by reflection. */
-    public static class Table {
-        private final RegionCache table = new RegionCache();
+    /** The class and its methods are public because Lincheck calls them by reflection. */
+    public static class CacheOperations {
+        private final RegionCache cache = new RegionCache();
 
         @Operation
         public void put(@Param(gen = IntGen.class, conf = "0:3") int route) {
-            table.put(ROUTES.get(route));
+            cache.put(ROUTES.get(route));
         }
 
         @Operation
         public void replace(
                 @Param(gen = IntGen.class, conf = "0:3") int route,
                 @Param(gen = IntGen.class, conf = "0:3") int by) {
-            table.replace(ROUTES.get(route), ROUTES.get(by));
+            cache.replace(ROUTES.get(route), ROUTES.get(by));
         }
 
         @Operation
         public void remove(@Param(gen = IntGen.class, conf = "0:3") int route) {
-            table.remove(ROUTES.get(route));
+            cache.remove(ROUTES.get(route));
         }
 
         @Operation
         public String find(@Param(gen = IntGen.class, conf = "0:1") int key) {
-            Route found = table.find(KEYS.get(key));
+            Route found = cache.find(KEYS.get(key));
             return found == null
                     ? "none"
                     : found.regionId() + " of " + found.range() + " at " + found.storeId();
@@ -76,12 +76,12 @@ class RegionCacheLincheckTest {
     }
 
     @Test
-    void changesAreOneAfterTheOtherInEachInterleaving() {
+    void isLinearizableUnderModelChecking() {
         new ModelCheckingOptions()
                 .iterations(10)
                 .invocationsPerIteration(100)
                 .threads(2)
                 .actorsPerThread(3)
-                .check(Table.class);
+                .check(CacheOperations.class);
     }
 }

@@ -8,21 +8,21 @@ class StaleLeaderFilterTest {
     private final StaleLeaderFilter leaders = new StaleLeaderFilter();
 
     @Test
-    void isBelievedUntilFoundWrong() {
-        assertThat(leaders.isNews(1, 2, 7)).isTrue();
-        assertThat(leaders.isNews(1, 2, 7)).isTrue();
-        leaders.foundWrong(1, 3); // another one
-        leaders.foundWrong(4, 2); // of another region
-        assertThat(leaders.isNews(1, 2, 7)).isTrue();
-        leaders.foundWrong(1, 2);
-        assertThat(leaders.isNews(1, 2, 7)).isFalse();
+    void acceptsLeaderUntilMarkedStale() {
+        assertThat(leaders.accept(1, 2, 7)).isTrue();
+        assertThat(leaders.accept(1, 2, 7)).isTrue();
+        leaders.markStale(1, 3); // another store
+        leaders.markStale(4, 2); // another region
+        assertThat(leaders.accept(1, 2, 7)).isTrue();
+        leaders.markStale(1, 2);
+        assertThat(leaders.accept(1, 2, 7)).isFalse();
     }
 
     @Test
-    void isBelievedAgainAfterAnotherElection() {
-        assertThat(leaders.isNews(1, 2, 7)).isTrue();
-        leaders.foundWrong(1, 2);
-        assertThat(leaders.isNews(1, 2, 8)).isTrue();
-        assertThat(leaders.isNews(1, 3, 9)).isTrue();
+    void acceptsLeaderAgainInNewTerm() {
+        assertThat(leaders.accept(1, 2, 7)).isTrue();
+        leaders.markStale(1, 2);
+        assertThat(leaders.accept(1, 2, 8)).isTrue();
+        assertThat(leaders.accept(1, 3, 9)).isTrue();
     }
 }

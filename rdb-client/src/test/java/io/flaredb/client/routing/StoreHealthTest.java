@@ -9,35 +9,36 @@ import org.junit.jupiter.api.Test;
 class StoreHealthTest {
     private static final long TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-    private final StoreHealth suspects = new StoreHealth();
+    private final StoreHealth health = new StoreHealth();
 
     @Test
-    void anAnswerClearsAStore() {
-        suspects.addHanging(1, TIMEOUT_NANOS);
-        suspects.addHanging(2, TIMEOUT_NANOS);
-        suspects.clear(1, 7);
-        boolean otherStore = suspects.contains(2, 7); // at once: it passes within a second
+    void responseClearsSuspicion() {
+        health.markUnresponsive(1, TIMEOUT_NANOS);
+        health.markUnresponsive(2, TIMEOUT_NANOS);
+        health.clear(1, 7);
+        // read immediately, because it expires in a second
+        boolean otherStore = health.isSuspect(2, 7);
 
-        assertThat(suspects.contains(1, 7)).isFalse();
-        assertThat(suspects.contains(1, 8)).isFalse();
+        assertThat(health.isSuspect(1, 7)).isFalse();
+        assertThat(health.isSuspect(1, 8)).isFalse();
         assertThat(otherStore).isTrue();
     }
 
     @Test
-    void aStoreThatLacksARegionIsNoSuspectForOthers() {
-        suspects.addLacking(1, 7, TIMEOUT_NANOS);
+    void missingReplicaAffectsOnlyThatRegion() {
+        health.markRegionMissing(1, 7, TIMEOUT_NANOS);
 
-        assertThat(suspects.contains(1, 8)).isFalse();
-        assertThat(suspects.contains(2, 7)).isFalse();
+        assertThat(health.isSuspect(1, 8)).isFalse();
+        assertThat(health.isSuspect(2, 7)).isFalse();
     }
 
     @Test
-    void aSuspicionPasses() {
-        suspects.addFailing(1, TIMEOUT_NANOS);
-        suspects.addHanging(2, TIMEOUT_NANOS);
-        suspects.addLacking(3, 7, TIMEOUT_NANOS);
+    void suspicionExpires() {
+        health.markFailed(1, TIMEOUT_NANOS);
+        health.markUnresponsive(2, TIMEOUT_NANOS);
+        health.markRegionMissing(3, 7, TIMEOUT_NANOS);
 
         await().until(() ->
-                !suspects.contains(1, 7) && !suspects.contains(2, 7) && !suspects.contains(3, 7));
+                !health.isSuspect(1, 7) && !health.isSuspect(2, 7) && !health.isSuspect(3, 7));
     }
 }

@@ -7,13 +7,15 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 
-/** As {@link SingleStoreFixture}, with three replicas of the one region; store 1 leads it. */
+/**
+ * Extends {@link SingleStoreFixture} to three replicas of one region, with the leader on store 1.
+ */
 public abstract class ReplicatedFixture extends SingleStoreFixture {
     public final ScriptedStore second = new ScriptedStore(store);
     public final ScriptedStore third = new ScriptedStore(store);
-    public final ScriptedRegions firstRegions = new ScriptedRegions();
-    public final ScriptedRegions secondRegions = new ScriptedRegions();
-    public final ScriptedRegions thirdRegions = new ScriptedRegions();
+    public final ScriptedRegionService firstRegions = new ScriptedRegionService();
+    public final ScriptedRegionService secondRegions = new ScriptedRegionService();
+    public final ScriptedRegionService thirdRegions = new ScriptedRegionService();
     public ScriptedServer secondServer;
     public ScriptedServer thirdServer;
 
@@ -23,9 +25,9 @@ public abstract class ReplicatedFixture extends SingleStoreFixture {
         storeServer = ScriptedServer.start(store, firstRegions);
         secondServer = ScriptedServer.start(second, secondRegions);
         thirdServer = ScriptedServer.start(third, thirdRegions);
-        placementSays(1);
-        second.refuseFromNowOn(notLeader(1));
-        third.refuseFromNowOn(notLeader(1));
+        setReportedLeader(1);
+        second.rejectFromNowOn(notLeader(1));
+        third.rejectFromNowOn(notLeader(1));
     }
 
     @AfterEach
@@ -34,8 +36,8 @@ public abstract class ReplicatedFixture extends SingleStoreFixture {
         thirdServer.close();
     }
 
-    void placementSays(long leader) {
-        placement.routes = List.of(ScriptedPlacement.replicated(1, leader, addresses()));
+    void setReportedLeader(long leader) {
+        placement.routes = List.of(ScriptedPlacementDriver.replicated(1, leader, addresses()));
     }
 
     public String[] addresses() {

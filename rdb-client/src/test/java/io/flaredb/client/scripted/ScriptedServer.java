@@ -15,14 +15,15 @@ import java.util.Random;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** A real gRPC server on a loopback port that can go away and come back. */
+/** A real gRPC server on a loopback port that can be stopped and restarted. */
 public final class ScriptedServer implements AutoCloseable {
-    // Below Linux's ephemeral ports, which anybody may be given meanwhile.
+    // Below Linux's ephemeral range, so that no other socket is assigned the port while the server
+    // is stopped.
     private static final int FIRST_PORT = 10_240;
     private static final int PORTS = 20_000;
     private static final AtomicInteger NEXT_PORT = new AtomicInteger(new Random().nextInt(PORTS));
 
-    /** How many were made since the first start. */
+    /** The number of connections since the first start. */
     public final AtomicInteger connections = new AtomicInteger();
 
     private final List<BindableService> services;
@@ -40,8 +41,8 @@ public final class ScriptedServer implements AutoCloseable {
     }
 
     /**
-     * A port nobody listens on, and none that another server here has had: the client of one that
-     * is away would be answered by the server of a test that runs beside it.
+     * Returns a free port that no other server in this JVM has used. Otherwise the client of a
+     * stopped server could reach the server of a concurrent test.
      */
     private static int freePort() {
         IOException last = null;
@@ -87,8 +88,8 @@ public final class ScriptedServer implements AutoCloseable {
         return "127.0.0.1:" + port;
     }
 
-    /** Breaks all connections and stops listening. */
-    public void goAway() {
+    /** Closes all connections and stops listening. */
+    public void stop() {
         server.shutdownNow();
         try {
             server.awaitTermination(10, TimeUnit.SECONDS);
@@ -97,12 +98,12 @@ public final class ScriptedServer implements AutoCloseable {
         }
     }
 
-    public void comeBack() {
+    public void restart() {
         server = listen();
     }
 
     @Override
     public void close() {
-        goAway();
+        stop();
     }
 }

@@ -53,71 +53,71 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A store in memory that treats each call as the next step of its script says, and as a store
- * should once the script is over.
+ * An in-memory store that handles each call according to the next step of a script. When the script
+ * is empty, it uses a default step, which is initially to respond normally.
  */
 public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
-    /** What happens to one call. */
+    /** The handling of one call. */
     public sealed interface Step {
-        /** It is turned away. */
-        record Refuse(RegionError error) implements Step {}
+        /** Rejects the call with a region error. */
+        record Reject(RegionError error) implements Step {}
 
-        /** It is turned away once this is done. */
-        record RefuseAfter(CompletableFuture<?> event, RegionError error) implements Step {}
+        /** Rejects the call with a region error after the event completes. */
+        record RejectAfter(CompletableFuture<?> event, RegionError error) implements Step {}
 
-        /** It fails and had no effect. */
+        /** Fails the call without applying it. */
         record Fail(Status status) implements Step {}
 
-        /** It is too much for now, and not taken in. */
-        record PutBack() implements Step {}
+        /** Rejects the call with a retry pushback. */
+        record Pushback() implements Step {}
 
-        /** It is carried out, but its answer is lost. */
+        /** Applies the call and then fails it, as if the response were lost. */
         record ApplyAndFail(Status status) implements Step {}
 
-        /** It is carried out and never answered. */
+        /** Applies the call and never responds. */
         record ApplyAndHang() implements Step {}
 
-        /** It is answered as it should. */
-        record Answer() implements Step {}
+        /** Applies the call and responds normally. */
+        record Respond() implements Step {}
 
-        /** It is carried out, and answered once this is done. */
-        record AnswerAfter(CompletableFuture<?> event) implements Step {}
+        /** Applies the call and responds after the event completes. */
+        record RespondAfter(CompletableFuture<?> event) implements Step {}
 
-        /** It is answered as a repeat would be: of a conflict without the value. */
-        record AnswerWithoutValue() implements Step {}
+        /** Responds as to a duplicate request, which omits the value of a conflict. */
+        record RespondWithoutValue() implements Step {}
     }
 
     public final NavigableMap<Bytes, Bytes> raw;
     public final NavigableMap<Bytes, VersionedValue> cas;
     public final List<RegionContext> contexts = new CopyOnWriteArrayList<>();
 
-    /** Those of the writes, attempt by attempt. */
+    /** The request ID of every write attempt. */
     public final List<RequestId> ids = new CopyOnWriteArrayList<>();
 
-    /** How many commands each message of a stream had. */
+    /** The number of commands in each stream message. */
     public final List<Integer> messageSizes = new CopyOnWriteArrayList<>();
 
-    /** How many entries each scan asked for. */
+    /** The limit of each scan request. */
     public final List<Integer> scanLimits = new CopyOnWriteArrayList<>();
 
     public final AtomicInteger streams = new AtomicInteger();
     public final AtomicInteger endedStreams = new AtomicInteger();
 
-    private final ScriptedRequests requests;
+    private final ScriptedSessionTable requests;
 
-    /** Longest page and longest batch of one answer. */
-    public volatile int answerEntries = 10_000;
+    /** The maximum number of entries in a scan or batch get response. */
+    public volatile int maxResponseEntries = 10_000;
 
     private final Queue<Step> script = new ConcurrentLinkedQueue<>();
-    private volatile Step standing = new Step.Answer(); // once the script is over
+    private volatile Step defaultStep = new Step.Respond(); // used when the script is empty
 
     public ScriptedStore() {
         this.raw = new ConcurrentSkipListMap<>();
         this.cas = new ConcurrentSkipListMap<>();
-        this.requests = new ScriptedRequests();
+        this.requests = new ScriptedSessionTable();
     }
 
-    /** Another replica of the same data. */
+    /** Creates another replica that shares the same data. */
     ScriptedStore(ScriptedStore replica) {
         this.raw = replica.raw;
         this.cas = replica.cas;
@@ -132,14 +132,16 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
         fromNowOn(new Step.ApplyAndHang());
     }
 
-    /** Turns away whatever the script has no step for; null: no more. */
-    public void refuseFromNowOn(@Nullable RegionError error) {
-        fromNowOn(error == null ? new Step.Answer() : new Step.Refuse(error));
+    /**
+     * Sets the default step to reject calls with this error, or to respond normally if it is null.
+     */
+    public void rejectFromNowOn(@Nullable RegionError error) {
+        fromNowOn(error == null ? new Step.Respond() : new Step.Reject(error));
     }
 
-    /** What happens to whatever the script has no step for. */
+    /** Sets the step to use when the script is empty. */
     public void fromNowOn(Step step) {
-        standing = step;
+        defaultStep = step;
     }
 
     public int calls() {
@@ -149,52 +151,54 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
     private <A> void serve(
             RegionContext context,
             StreamObserver<A> out,
-            Function<RegionError, A> refusal,
+            Function<RegionError, A> rejection,
             Supplier<A> apply) {
-        serve(context, null, out, refusal, apply, repeated -> repeated);
+        serve(context, null, out, rejection, apply, duplicate -> duplicate);
     }
 
     /**
-     * @param id null: not a write
-     * @param repeated the answer to a repeat, made from the first one
+     * Handles one call.
+     *
+     * @param id null for a read
+     * @param duplicate derives the response to a duplicate from the original response
      */
     private synchronized <A> void serve(
             RegionContext context,
             @Nullable RequestId id,
             StreamObserver<A> out,
-            Function<RegionError, A> refusal,
+            Function<RegionError, A> rejection,
             Supplier<A> apply,
-            UnaryOperator<A> repeated) {
+            UnaryOperator<A> duplicate) {
         contexts.add(context);
         if (id != null) {
             ids.add(id);
         }
         Step step = script.poll();
         if (step == null) {
-            step = standing;
+            step = defaultStep;
         }
-        if (step instanceof Step.Refuse refuse) {
-            answer(out, refusal.apply(refuse.error()));
-        } else if (step instanceof Step.RefuseAfter late) {
-            late.event().thenRun(() -> answer(out, refusal.apply(late.error())));
+        if (step instanceof Step.Reject reject) {
+            respond(out, rejection.apply(reject.error()));
+        } else if (step instanceof Step.RejectAfter late) {
+            late.event().thenRun(() -> respond(out, rejection.apply(late.error())));
         } else if (step instanceof Step.Fail fail) {
             out.onError(fail.status().asRuntimeException());
-        } else if (step instanceof Step.PutBack) {
+        } else if (step instanceof Step.Pushback) {
             Metadata trailers = new Metadata();
             trailers.put(
                     Metadata.Key.of("grpc-retry-pushback-ms", Metadata.ASCII_STRING_MARSHALLER),
                     "20");
             out.onError(Status.RESOURCE_EXHAUSTED.asRuntimeException(trailers));
         } else {
-            A applied = id == null ? apply.get() : requests.apply(id, refusal, apply, repeated);
+            A applied = id == null ? apply.get() : requests.apply(id, rejection, apply, duplicate);
             if (step instanceof Step.ApplyAndFail fail) {
                 out.onError(fail.status().asRuntimeException());
-            } else if (step instanceof Step.Answer) {
-                answer(out, applied);
-            } else if (step instanceof Step.AnswerAfter late) {
-                late.event().thenRun(() -> answer(out, applied));
-            } else if (step instanceof Step.AnswerWithoutValue) {
-                answer(out, repeated.apply(applied));
+            } else if (step instanceof Step.Respond) {
+                respond(out, applied);
+            } else if (step instanceof Step.RespondAfter late) {
+                late.event().thenRun(() -> respond(out, applied));
+            } else if (step instanceof Step.RespondWithoutValue) {
+                respond(out, duplicate.apply(applied));
             }
         }
     }
@@ -205,8 +209,8 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
         return new ScriptedStream(this, out);
     }
 
-    private static <A> void answer(StreamObserver<A> out, A answer) {
-        out.onNext(answer);
+    private static <A> void respond(StreamObserver<A> out, A response) {
+        out.onNext(response);
         out.onCompleted();
     }
 
@@ -223,7 +227,7 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
                             KvMessageMapper.toBytes(request.getValue()));
                     return RawPutResponse.getDefaultInstance();
                 },
-                repeated -> repeated);
+                duplicate -> duplicate);
     }
 
     @Override
@@ -237,7 +241,7 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
                     raw.remove(KvMessageMapper.toBytes(request.getKey()));
                     return RawDeleteResponse.getDefaultInstance();
                 },
-                repeated -> repeated);
+                duplicate -> duplicate);
     }
 
     @Override
@@ -294,7 +298,7 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
                             continue;
                         }
                         if (response.getEntriesCount()
-                                == Math.min(answerEntries, request.getLimit())) {
+                                == Math.min(maxResponseEntries, request.getLimit())) {
                             Bytes resumeKey =
                                     request.getReverse() ? entry.getKey().next() : entry.getKey();
                             response.setResumeKey(KvMessageMapper.toProto(resumeKey));
@@ -313,7 +317,7 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
                 out,
                 error -> RawBatchGetResponse.newBuilder().setRegionError(error).build(),
                 () -> {
-                    int done = Math.min(answerEntries, request.getKeysCount());
+                    int done = Math.min(maxResponseEntries, request.getKeysCount());
                     RawBatchGetResponse.Builder response =
                             RawBatchGetResponse.newBuilder().setKeysDone(done);
                     for (var wireKey : request.getKeysList().subList(0, done)) {
@@ -341,7 +345,7 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
                     }
                     return RawBatchPutResponse.getDefaultInstance();
                 },
-                repeated -> repeated);
+                duplicate -> duplicate);
     }
 
     @Override
@@ -352,8 +356,8 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
                 request.getRequestId(),
                 out,
                 error -> CompareAndSwapResponse.newBuilder().setRegionError(error).build(),
-                () -> ScriptedSwaps.swap(cas, request),
-                ScriptedSwaps::withoutValue);
+                () -> ScriptedCasEvaluator.swap(cas, request),
+                ScriptedCasEvaluator::withoutValue);
     }
 
     @Override
@@ -365,12 +369,13 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
                 out,
                 error -> CompareAndSwapResponse.newBuilder().setRegionError(error).build(),
                 () -> {
-                    cas.remove(KvMessageMapper.toBytes(request.getKey())); // whatever its version
+                    // regardless of its version
+                    cas.remove(KvMessageMapper.toBytes(request.getKey()));
                     return CompareAndSwapResponse.newBuilder()
                             .setSwapped(Swapped.getDefaultInstance())
                             .build();
                 },
-                repeated -> repeated);
+                duplicate -> duplicate);
     }
 
     @Override
@@ -380,8 +385,8 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
                 request.getRequestId(),
                 out,
                 error -> CasBatchResponse.newBuilder().setRegionError(error).build(),
-                () -> ScriptedSwaps.batch(cas, request),
-                repeated -> repeated);
+                () -> ScriptedCasEvaluator.batch(cas, request),
+                duplicate -> duplicate);
     }
 
     @Override
@@ -391,7 +396,7 @@ public final class ScriptedStore extends FlareKvGrpc.FlareKvImplBase {
                 request.getContext(),
                 out,
                 error -> ResolveWriteResponse.newBuilder().setRegionError(error).build(),
-                () -> requests.settle(request.getRequestId()));
+                () -> requests.resolve(request.getRequestId()));
     }
 
     @Override

@@ -10,7 +10,7 @@ import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import java.util.function.BiConsumer;
 
-/** A stream of commands to a scripted store, for which each is a call. */
+/** The batch stream of a scripted store. Each command is handled as a separate call. */
 final class ScriptedStream implements StreamObserver<BatchCommandsRequest> {
     private final ScriptedStore store;
     private final StreamObserver<BatchCommandsResponse> out;
@@ -26,40 +26,44 @@ final class ScriptedStream implements StreamObserver<BatchCommandsRequest> {
     @Override
     public void onNext(BatchCommandsRequest message) {
         store.messageSizes.add(message.getCommandsCount());
-        message.getCommandsList().forEach(this::carryOut);
+        message.getCommandsList().forEach(this::execute);
     }
 
-    private void carryOut(BatchCommand command) {
+    private void execute(BatchCommand command) {
         switch (command.getRequestCase()) {
             case RAW_PUT ->
-                    store.rawPut(command.getRawPut(), answer(command, (to, a) -> to.setRawPut(a)));
+                    store.rawPut(
+                            command.getRawPut(), responder(command, (to, a) -> to.setRawPut(a)));
             case RAW_GET ->
-                    store.rawGet(command.getRawGet(), answer(command, (to, a) -> to.setRawGet(a)));
+                    store.rawGet(
+                            command.getRawGet(), responder(command, (to, a) -> to.setRawGet(a)));
             case RAW_DELETE ->
                     store.rawDelete(
-                            command.getRawDelete(), answer(command, (to, a) -> to.setRawDelete(a)));
+                            command.getRawDelete(),
+                            responder(command, (to, a) -> to.setRawDelete(a)));
             case COMPARE_AND_SWAP ->
                     store.compareAndSwap(
                             command.getCompareAndSwap(),
-                            answer(command, (to, a) -> to.setCompareAndSwap(a)));
+                            responder(command, (to, a) -> to.setCompareAndSwap(a)));
             case COMPARE_AND_DELETE ->
                     store.compareAndDelete(
                             command.getCompareAndDelete(),
-                            answer(command, (to, a) -> to.setCompareAndDelete(a)));
+                            responder(command, (to, a) -> to.setCompareAndDelete(a)));
             case CAS_GET ->
-                    store.casGet(command.getCasGet(), answer(command, (to, a) -> to.setCasGet(a)));
+                    store.casGet(
+                            command.getCasGet(), responder(command, (to, a) -> to.setCasGet(a)));
             case CAS_PUT, REQUEST_NOT_SET -> throw new AssertionError(command);
         }
     }
 
-    private <R> StreamObserver<R> answer(
-            BatchCommand command, BiConsumer<BatchResponse.Builder, R> packing) {
+    private <R> StreamObserver<R> responder(
+            BatchCommand command, BiConsumer<BatchResponse.Builder, R> setResponse) {
         return new StreamObserver<>() {
             @Override
             public void onNext(R response) {
-                BatchResponse.Builder answer = BatchResponse.newBuilder().setId(command.getId());
-                packing.accept(answer, response);
-                send(answer);
+                BatchResponse.Builder message = BatchResponse.newBuilder().setId(command.getId());
+                setResponse.accept(message, response);
+                send(message);
             }
 
             @Override
@@ -78,9 +82,9 @@ final class ScriptedStream implements StreamObserver<BatchCommandsRequest> {
         };
     }
 
-    private void send(BatchResponse.Builder answer) {
+    private void send(BatchResponse.Builder message) {
         synchronized (out) {
-            out.onNext(BatchCommandsResponse.newBuilder().addResponses(answer).build());
+            out.onNext(BatchCommandsResponse.newBuilder().addResponses(message).build());
         }
     }
 

@@ -8,20 +8,22 @@ import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Takes connections on a loopback port, says nothing, and keeps them until it is closed. */
+/**
+ * Accepts connections on a loopback port, sends nothing, and keeps them open until it is closed.
+ */
 public final class SilentHost implements AutoCloseable {
     private final ServerSocket listening;
-    private final List<Socket> taken = new ArrayList<>(); // the thread's own while it runs
-    private final Thread taking = new Thread(this::take, "silent-host");
+    private final List<Socket> accepted = new ArrayList<>(); // owned by the acceptor while it runs
+    private final Thread acceptor = new Thread(this::acceptAll, "silent-host");
 
     public SilentHost(int port) throws IOException {
         listening = new ServerSocket(port, 50, InetAddress.getLoopbackAddress());
-        taking.start();
+        acceptor.start();
     }
 
-    private void take() {
+    private void acceptAll() {
         for (Socket next = accept(); next != null; next = accept()) {
-            taken.add(next);
+            accepted.add(next);
         }
     }
 
@@ -33,16 +35,16 @@ public final class SilentHost implements AutoCloseable {
         }
     }
 
-    /** Takes no more; somebody else may listen there. */
+    /** Releases the port but keeps the accepted connections open. */
     public void stopListening() throws IOException, InterruptedException {
         listening.close();
-        taking.join();
+        acceptor.join();
     }
 
     @Override
     public void close() throws IOException, InterruptedException {
         stopListening();
-        for (Socket each : taken) {
+        for (Socket each : accepted) {
             each.close();
         }
     }

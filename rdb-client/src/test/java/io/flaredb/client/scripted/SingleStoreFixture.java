@@ -12,23 +12,23 @@ import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 
-/** A client, a scripted placement driver and one scripted store with all keys. */
+/** Provides a client, a scripted placement driver and one scripted store that has all keys. */
 public abstract class SingleStoreFixture {
     public static final Bytes KEY = Bytes.utf8("k");
     public static final Bytes VALUE = Bytes.utf8("v");
 
     /**
-     * Ends soon what a test expects to fail at its deadline. Before that the client must have
-     * connected and been heard, which takes a loaded machine more than a second.
+     * A short timeout for operations that are expected to time out. It must still allow the client
+     * to connect and send, which can take more than a second on a loaded machine.
      */
-    public static final FlareDbOptions IMPATIENT =
+    public static final FlareDbOptions SHORT_TIMEOUT =
             FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(3));
 
-    /** What a loaded machine does not exceed. */
-    public static final FlareDbOptions PATIENT =
+    /** A timeout that is sufficient even on a loaded machine. */
+    public static final FlareDbOptions LONG_TIMEOUT =
             FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(30));
 
-    public final ScriptedPlacement placement = new ScriptedPlacement();
+    public final ScriptedPlacementDriver placement = new ScriptedPlacementDriver();
     public final ScriptedStore store = new ScriptedStore();
     public ScriptedServer placementServer;
     public ScriptedServer storeServer;
@@ -39,31 +39,31 @@ public abstract class SingleStoreFixture {
         placementServer = ScriptedServer.start(placement);
         storeServer = ScriptedServer.start(store);
         placement.everythingOn(storeServer.address());
-        db = connect(PATIENT);
+        db = connect(LONG_TIMEOUT);
     }
 
     public FlareDb connect(FlareDbOptions options) {
         return FlareDb.connect(placementServer.address(), options);
     }
 
-    /** A client that gives up soon, in place of the patient one. */
-    public FlareDb impatient() {
+    /** Replaces the client with one that has the short timeout. */
+    public FlareDb shortTimeoutClient() {
         db.close();
-        db = connect(IMPATIENT);
+        db = connect(SHORT_TIMEOUT);
         return db;
     }
 
     /**
-     * Asserts what an operation says that was turned away until its timeout. It is made again if it
-     * says something else: one pause of the machine during one of its many attempts makes that one
-     * unanswered, and a write's outcome rightly unknown.
+     * Asserts the message of an operation that is rejected until its timeout. Repeats the operation
+     * on a mismatch, because a machine pause can make one attempt time out, and the outcome of a
+     * write is then correctly unknown.
      */
-    public static void assertTurnedAway(ThrowingCallable operation, String... words) {
-        await().atMost(PATIENT.timeout())
+    public static void assertUnavailable(ThrowingCallable operation, String... fragments) {
+        await().atMost(LONG_TIMEOUT.timeout())
                 .untilAsserted(() ->
                         assertThatThrownBy(operation)
                                 .isInstanceOf(UnavailableException.class)
-                                .hasMessageContainingAll(words));
+                                .hasMessageContainingAll(fragments));
     }
 
     @AfterEach

@@ -10,33 +10,37 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
- * Whatever threads do to a session at once, it answers like a set of the sequences in flight that
- * one thread after the other uses: no sequence is given out twice, none in flight lies below the
- * lowest. What happens where its window is full is {@link SessionPoolTest}'s.
+ * Checks that a session is linearizable with respect to a set of in-flight sequences: no sequence
+ * is issued twice, and none in flight is below the reported lowest. {@link SessionPoolTest} covers
+ * a full window.
  */
-@Tag("lincheck") // runs in a JVM of its own, see pom.xml
+@Tag("lincheck") // runs in a separate JVM; see pom.xml
 class ClientSessionLincheckTest {
-    /** The writes that are in flight at first; only these end, in any order and repeatedly. */
-    private static final int TAKEN = 3;
+    /**
+     * The number of writes initially in flight. Only these are released, in any order and
+     * repeatedly.
+     */
+    private static final int INITIALLY_IN_FLIGHT = 3;
 
-    /** Public, as everything in it, since Lincheck makes and calls it by reflection. */
+    /** The class and its methods are public because Lincheck calls them by reflection. */
     public static class Writes {
         private final ClientSession session = new ClientSession(1, 1, 0);
 
         public Writes() {
-            for (int i = 0; i < TAKEN; i++) {
-                session.take();
+            for (int i = 0; i < INITIALLY_IN_FLIGHT; i++) {
+                session.acquire();
             }
         }
 
         @Operation
-        public long take() {
-            return session.take();
+        public long acquire() {
+            return session.acquire();
         }
 
         @Operation
-        public void done(@Param(gen = IntGen.class, conf = "1:" + TAKEN) int sequence) {
-            session.done(sequence);
+        public void release(
+                @Param(gen = IntGen.class, conf = "1:" + INITIALLY_IN_FLIGHT) int sequence) {
+            session.release(sequence);
         }
 
         @Operation
@@ -45,23 +49,23 @@ class ClientSessionLincheckTest {
         }
     }
 
-    /** What a session should do, by one thread. */
+    /** The sequential specification of a session. */
     public static class InFlight {
         private final TreeSet<Long> inFlight = new TreeSet<>();
         private long next = 1;
 
         public InFlight() {
-            for (int i = 0; i < TAKEN; i++) {
-                take();
+            for (int i = 0; i < INITIALLY_IN_FLIGHT; i++) {
+                acquire();
             }
         }
 
-        public final long take() {
+        public final long acquire() {
             inFlight.add(next);
             return next++;
         }
 
-        public final void done(int sequence) {
+        public final void release(int sequence) {
             inFlight.remove((long) sequence);
         }
 
@@ -71,7 +75,7 @@ class ClientSessionLincheckTest {
     }
 
     @Test
-    void answersOneAfterTheOtherInEachInterleaving() {
+    void isLinearizableUnderModelChecking() {
         new ModelCheckingOptions()
                 .iterations(10)
                 .invocationsPerIteration(500)
@@ -82,7 +86,7 @@ class ClientSessionLincheckTest {
     }
 
     @Test
-    void answersOneAfterTheOtherUnderStress() {
+    void isLinearizableUnderStress() {
         new StressOptions()
                 .iterations(10)
                 .invocationsPerIteration(500)

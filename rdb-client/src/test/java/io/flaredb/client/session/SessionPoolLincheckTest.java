@@ -12,38 +12,39 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
- * Writes numbered by several threads at once, while regions forget their session, get numbers that
- * one thread could have got: none twice, and no more sessions are begun than are needed.
+ * Checks that request ID allocation is linearizable while sessions expire: no ID is issued twice,
+ * and no unnecessary session is created.
  */
-@Tag("lincheck") // runs in a JVM of its own, see pom.xml
+@Tag("lincheck") // runs in a separate JVM; see pom.xml
 class SessionPoolLincheckTest {
-    /** Public, as everything in it, since Lincheck makes and calls it by reflection. */
+    /** The class and its methods are public because Lincheck calls them by reflection. */
     public static class Writes {
-        private final AtomicLong clock = new AtomicLong(); // so that each session has its own start
-        private final SessionPool numbering =
+        // gives each session a distinct start time
+        private final AtomicLong clock = new AtomicLong();
+        private final SessionPool pool =
                 new SessionPool(new SecureRandom(), clock::incrementAndGet);
-        private final ClientSession first = numbering.next().session();
+        private final ClientSession first = pool.next().session();
 
         @Operation
         public String next() {
-            RequestTicket number = numbering.next();
-            return number.sequence() + " of session " + number.session().startMs();
+            RequestTicket ticket = pool.next();
+            return ticket.sequence() + " of session " + ticket.session().startMs();
         }
 
         @Operation
-        public void forgotten(@Param(gen = IntGen.class, conf = "1:3") int fromMs) {
-            numbering.forgotten(first, fromMs);
+        public void expire(@Param(gen = IntGen.class, conf = "1:3") int minStartMs) {
+            pool.onSessionExpired(first, minStartMs);
         }
     }
 
     @Test
-    void numbersOneAfterTheOtherInEachInterleaving() {
+    void isLinearizableUnderModelChecking() {
         new ModelCheckingOptions()
                 .iterations(5)
                 .invocationsPerIteration(200)
                 .threads(2)
                 .actorsPerThread(3)
-                // A client id may be any number, so drawing one is of no interest here.
+                // Client IDs are arbitrary, so their generation need not be checked.
                 .addGuarantee(forClasses("java.security.SecureRandom").allMethods().ignore())
                 .check(Writes.class);
     }

@@ -22,38 +22,38 @@ class SessionPoolTest {
     private static final long NOW_MS = 1_000;
 
     private final AtomicLong clockMs = new AtomicLong(NOW_MS);
-    private final SessionPool numbering = new SessionPool(new SecureRandom(), clockMs::get);
+    private final SessionPool pool = new SessionPool(new SecureRandom(), clockMs::get);
 
     private List<RequestTicket> take(int count) {
-        return Stream.generate(numbering::next).limit(count).toList();
+        return Stream.generate(pool::next).limit(count).toList();
     }
 
     @Test
     void countsUpFromOne() {
         assertThat(take(3)).extracting(RequestTicket::sequence).containsExactly(1L, 2L, 3L);
-        assertThat(numbering.next().id().getSessionStartMs()).isEqualTo(NOW_MS);
+        assertThat(pool.next().id().getSessionStartMs()).isEqualTo(NOW_MS);
     }
 
     @Test
-    void saysWhichIsTheLowestInFlight() {
-        List<RequestTicket> numbers = take(4);
-        RequestTicket last = numbers.get(3);
+    void reportsLowestInFlight() {
+        List<RequestTicket> tickets = take(4);
+        RequestTicket last = tickets.get(3);
         assertThat(last.id().getLowestInFlight()).isEqualTo(1);
 
-        numbers.get(1).release();
+        tickets.get(1).release();
         assertThat(last.id().getLowestInFlight()).isEqualTo(1);
-        numbers.get(0).release();
+        tickets.get(0).release();
         assertThat(last.id().getLowestInFlight()).isEqualTo(3);
-        numbers.get(0).release(); // once more does nothing
-        numbers.get(2).release();
+        tickets.get(0).release(); // releasing again has no effect
+        tickets.get(2).release();
         last.release();
-        assertThat(numbering.next().id().getLowestInFlight()).isEqualTo(5);
+        assertThat(pool.next().id().getLowestInFlight()).isEqualTo(5);
     }
 
     @Test
-    void changesNothingElseFromAttemptToAttempt() {
-        RequestTicket first = numbering.next();
-        RequestTicket second = numbering.next();
+    void changesOnlyLowestInFlightBetweenAttempts() {
+        RequestTicket first = pool.next();
+        RequestTicket second = pool.next();
         RequestId before = second.id();
 
         first.release();
@@ -62,106 +62,106 @@ class SessionPoolTest {
     }
 
     @Test
-    void keepsANumberThatIsInFlightNoMoreWithinWhatARequestMayCarry() {
-        List<RequestTicket> numbers = take(2);
-        numbers.forEach(RequestTicket::release);
+    void keepsRequestIdValidAfterRelease() {
+        List<RequestTicket> tickets = take(2);
+        tickets.forEach(RequestTicket::release);
 
-        assertThat(numbers).allMatch(n -> n.id().getLowestInFlight() == n.sequence());
+        assertThat(tickets).allMatch(n -> n.id().getLowestInFlight() == n.sequence());
     }
 
     @Test
-    void goesOnForEverWithoutAnotherSession() {
-        RequestTicket first = numbering.next();
+    void keepsSessionWhileTicketsAreReleased() {
+        RequestTicket first = pool.next();
         first.release();
         for (int i = 0; i < 5 * ClientSession.WINDOW; i++) {
-            RequestTicket number = numbering.next();
-            assertThat(number.session()).isSameAs(first.session());
-            number.release();
+            RequestTicket ticket = pool.next();
+            assertThat(ticket.session()).isSameAs(first.session());
+            ticket.release();
         }
     }
 
     @Test
-    void beginsASessionWhereOneWriteIsNeverResolved() {
-        RequestTicket unresolved = numbering.next();
-        RequestTicket number = numbering.next();
+    void startsNewSessionWhenWriteIsNeverResolved() {
+        RequestTicket unresolved = pool.next();
+        RequestTicket ticket = pool.next();
         int writes = 1;
-        while (number.session() == unresolved.session()) {
-            assertThat(number.sequence()).isLessThan(ClientSession.WINDOW);
-            assertThat(number.id().getLowestInFlight()).isEqualTo(unresolved.sequence());
-            number.release();
-            number = numbering.next();
+        while (ticket.session() == unresolved.session()) {
+            assertThat(ticket.sequence()).isLessThan(ClientSession.WINDOW);
+            assertThat(ticket.id().getLowestInFlight()).isEqualTo(unresolved.sequence());
+            ticket.release();
+            ticket = pool.next();
             writes++;
         }
 
         assertThat(writes).isEqualTo(ClientSession.CAPACITY);
-        assertThat(number.id().getClientId()).isNotEqualTo(unresolved.id().getClientId());
-        assertThat(number.id().getLowestInFlight()).isEqualTo(1);
+        assertThat(ticket.id().getClientId()).isNotEqualTo(unresolved.id().getClientId());
+        assertThat(ticket.id().getLowestInFlight()).isEqualTo(1);
     }
 
     @Test
-    void comesBackToSessionsThatHaveRoomAgain() {
+    void reusesSessionsThatRegainCapacity() {
         Set<ClientSession> sessions = new HashSet<>();
         Deque<RequestTicket> inFlight = new ArrayDeque<>(take(65_536));
         for (int i = 0; i < 500_000; i++) {
             inFlight.removeFirst().release();
-            RequestTicket number = numbering.next();
-            sessions.add(number.session());
-            inFlight.addLast(number);
+            RequestTicket ticket = pool.next();
+            sessions.add(ticket.session());
+            inFlight.addLast(ticket);
         }
 
         assertThat(sessions).hasSizeLessThanOrEqualTo(16);
     }
 
     @Test
-    void beginsASessionWhereARegionHasForgottenOne() {
-        RequestTicket number = numbering.next();
+    void startsNewSessionAfterExpiry() {
+        RequestTicket ticket = pool.next();
 
-        numbering.forgotten(number.session(), NOW_MS + 7);
-        numbering.forgotten(number.session(), NOW_MS + 5); // an answer from before, that comes late
+        pool.onSessionExpired(ticket.session(), NOW_MS + 7);
+        pool.onSessionExpired(ticket.session(), NOW_MS + 5); // a delayed, older response
 
-        RequestTicket next = numbering.next();
-        assertThat(next.session()).isNotSameAs(number.session());
+        RequestTicket next = pool.next();
+        assertThat(next.session()).isNotSameAs(ticket.session());
         assertThat(next.id().getSessionStartMs()).isEqualTo(NOW_MS + 7);
         assertThat(next.sequence()).isEqualTo(1);
-        numbering.forgotten(number.session(), NOW_MS + 7);
-        assertThat(numbering.next().session()).isSameAs(next.session());
+        pool.onSessionExpired(ticket.session(), NOW_MS + 7);
+        assertThat(pool.next().session()).isSameAs(next.session());
     }
 
     @Test
-    void beginsASessionWhereOneIsOldAndDoesNotComeBackToIt() {
-        RequestTicket old = numbering.next();
+    void retiresSessionAtMaximumAge() {
+        RequestTicket old = pool.next();
         clockMs.addAndGet(SessionPool.MAX_AGE_MS);
-        assertThat(numbering.next().session()).isSameAs(old.session());
+        assertThat(pool.next().session()).isSameAs(old.session());
         clockMs.incrementAndGet();
 
-        RequestTicket next = numbering.next();
+        RequestTicket next = pool.next();
 
         assertThat(next.session()).isNotSameAs(old.session());
         assertThat(next.id().getSessionStartMs()).isEqualTo(clockMs.get());
-        assertThat(take(2 * ClientSession.CAPACITY)) // more than one session holds
+        assertThat(take(2 * ClientSession.CAPACITY)) // more than fits in one session
                 .extracting(RequestTicket::session)
                 .doesNotContain(old.session());
-        assertThat(old.id().getLowestInFlight()).isEqualTo(1); // it is in flight all the same
+        assertThat(old.id().getLowestInFlight()).isEqualTo(1); // it is still in flight
     }
 
-    /** By its start a region tells a session that it has forgotten from a new one. */
+    /** A region distinguishes an expired session from a new one by its start time. */
     @Test
-    void beginsASessionBehindTheOneBeforeThoughTheClockWasSetBack() {
-        RequestTicket old = numbering.next();
+    void increasesSessionStartWhenClockIsSetBack() {
+        RequestTicket old = pool.next();
         clockMs.addAndGet(-2 * SessionPool.MAX_AGE_MS);
 
-        RequestTicket next = numbering.next();
+        RequestTicket next = pool.next();
 
         assertThat(next.session()).isNotSameAs(old.session());
         assertThat(next.id().getSessionStartMs()).isEqualTo(NOW_MS + 1);
-        assertThat(numbering.next().session()).isSameAs(next.session());
+        assertThat(pool.next().session()).isSameAs(next.session());
     }
 
     @Test
-    void givesEachNumberOnceAndNeverPassesOneInFlight() throws Exception {
+    void issuesUniqueIdsAndValidLowestInFlightConcurrently() throws Exception {
         long seed = System.nanoTime();
-        Queue<String> wrong = new ConcurrentLinkedQueue<>();
-        Set<RequestTicket> given = ConcurrentHashMap.newKeySet();
+        Queue<String> violations = new ConcurrentLinkedQueue<>();
+        Set<RequestTicket> issued = ConcurrentHashMap.newKeySet();
         List<Thread> writers = new ArrayList<>();
         for (int i = 0; i < 4; i++) {
             Random random = new Random(seed + i);
@@ -169,14 +169,14 @@ class SessionPoolTest {
                     new Thread(() -> {
                         List<RequestTicket> inFlight = new ArrayList<>();
                         for (int step = 0; step < 50_000; step++) {
-                            RequestTicket number = numbering.next();
-                            if (!given.add(number)) {
-                                wrong.add(number + " twice");
+                            RequestTicket ticket = pool.next();
+                            if (!issued.add(ticket)) {
+                                violations.add(ticket + " twice");
                             }
-                            inFlight.add(number);
+                            inFlight.add(ticket);
                             RequestTicket any = inFlight.get(random.nextInt(inFlight.size()));
                             if (any.id().getLowestInFlight() > any.sequence()) {
-                                wrong.add(any + " is in flight: " + any.id());
+                                violations.add(any + " is in flight: " + any.id());
                             }
                             if (inFlight.size() > 100 || random.nextBoolean()) {
                                 inFlight.remove(random.nextInt(inFlight.size())).release();
@@ -190,8 +190,8 @@ class SessionPoolTest {
         for (Thread writer : writers) {
             writer.join();
         }
-        assertThat(wrong).as("seed %d", seed).isEmpty();
-        RequestTicket last = numbering.next();
+        assertThat(violations).as("seed %d", seed).isEmpty();
+        RequestTicket last = pool.next();
         assertThat(last.id().getLowestInFlight()).isEqualTo(last.sequence());
     }
 }

@@ -11,7 +11,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class AddressesTest {
     @ParameterizedTest
     @ValueSource(strings = {"127.0.0.1:2379", "localhost:1", "[::1]:65535", "my-pd.example.:1"})
-    void readsAnAddress(String text) {
+    void parsesValidAddress(String text) {
         assertThat(Addresses.parse(text)).hasToString(text);
     }
 
@@ -30,7 +30,7 @@ class AddressesTest {
                 "::1:2379",
                 "[localhost]:2379"
             })
-    void refusesAnythingElse(String text) {
+    void rejectsMalformedAddress(String text) {
         assertThatThrownBy(() -> FlareDb.connect(text))
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessage(
@@ -42,7 +42,7 @@ class AddressesTest {
     @ParameterizedTest
     @ValueSource(
             strings = {"my_pd", "a b", "a/b", "user@host", "a?b", "-a", "a..b", "a%b", "1.2.3"})
-    void refusesAHostThatCannotBeReached(String host) {
+    void rejectsInvalidHostName(String host) {
         assertThatThrownBy(() -> FlareDb.connect(host + ":2379"))
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessage(

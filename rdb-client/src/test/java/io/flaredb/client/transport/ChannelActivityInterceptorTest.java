@@ -15,10 +15,13 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
-/** What a client's calls have to do with its caller, and with each other. */
+/**
+ * Calls are independent of the caller's gRPC context, and activity on a channel shows that its
+ * store is healthy.
+ */
 class ChannelActivityInterceptorTest extends ReplicatedFixture {
     @Test
-    void goesOnWhereTheRequestThatItsCallerServesWasCancelled() {
+    void ignoresCancelledCallerContext() {
         db.raw().put(KEY, VALUE);
         try (Context.CancellableContext request = Context.current().withCancellation()) {
             request.cancel(null);
@@ -27,11 +30,12 @@ class ChannelActivityInterceptorTest extends ReplicatedFixture {
                 db.raw().batchPut(Map.of(KEY, VALUE));
             });
         }
-        assertThat(storeServer.connections).hasValue(1); // else it was taken for hanging
+        // a reconnect would mean that a call timed out
+        assertThat(storeServer.connections).hasValue(1);
     }
 
     @Test
-    void keepsItsStreamsWhenTheRequestEndsThatOpenedThem() {
+    void keepsStreamWhenOpeningContextIsCancelled() {
         try (Context.CancellableContext request = Context.current().withCancellation()) {
             request.run(() -> db.tso().next());
         }
@@ -42,15 +46,18 @@ class ChannelActivityInterceptorTest extends ReplicatedFixture {
         assertThat(placement.openedStreams).hasValue(1);
     }
 
-    /** Tried again, since to a client a pause of the machine is a store that answers nobody. */
+    /**
+     * Repeated on failure, because the client cannot distinguish a machine pause from an
+     * unresponsive store.
+     */
     @Test
-    void staysWithAStoreThatTakesLongForABatchAndAnswersOthers() {
+    void keepsUsingResponsiveStoreWhenOneRequestIsSlow() {
         db.raw().put(KEY, VALUE);
 
-        await().atMost(PATIENT.timeout())
+        await().atMost(LONG_TIMEOUT.timeout())
                 .untilAsserted(() -> {
-                    try (FlareDb own = connect(PATIENT)) {
-                        assertStaysWithTheStore(own);
+                    try (FlareDb client = connect(LONG_TIMEOUT)) {
+                        assertStaysWithTheStore(client);
                     }
                 });
     }
@@ -64,7 +71,7 @@ class ChannelActivityInterceptorTest extends ReplicatedFixture {
         CompletableFuture<Map<Bytes, Bytes>> slow = client.raw().async().batchGet(List.of(KEY));
         await().until(() -> store.calls() > calls);
 
-        while (!slow.isDone()) { // it is asked for once more after a second
+        while (!slow.isDone()) { // it is hedged after a second
             client.raw().put(KEY, VALUE);
         }
 

@@ -14,34 +14,35 @@ class ChannelPoolTest {
     private static final HostAndPort PRESENT = Addresses.parse("127.0.0.1:2");
 
     @Test
-    void closesAConnectionThatNobodyUsesWhenAnotherIsMade() {
+    void closesIdleConnectionWhenAnotherIsOpened() {
         try (ChannelPool channels =
                 new ChannelPool(InsecureChannelCredentials.create(), Duration.ZERO)) {
-            ManagedChannel former = channels.to(FORMER);
-            ManagedChannel present = channels.to(PRESENT);
+            ManagedChannel former = channels.channel(FORMER);
+            ManagedChannel present = channels.channel(PRESENT);
 
             assertThat(former.isShutdown()).isTrue();
             assertThat(present.isShutdown()).isFalse();
-            assertThat(channels.to(PRESENT)).isSameAs(present);
+            assertThat(channels.channel(PRESENT)).isSameAs(present);
         }
     }
 
     @Test
-    void leadToAddressesOfEachKind() {
+    void supportsIpv6AddressesAndHostNames() {
         try (ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
             for (String address : List.of("[::1]:2379", "[fe80::1%lo]:2379", "pd.example:2379")) {
-                assertThat(channels.to(Addresses.parse(address)).authority()).isEqualTo(address);
+                assertThat(channels.channel(Addresses.parse(address)).authority())
+                        .isEqualTo(address);
             }
         }
     }
 
     @Test
-    void keepsConnectionsThatWereUsedOfLate() {
+    void keepsRecentlyUsedConnection() {
         try (ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
-            ManagedChannel former = channels.to(FORMER);
-            channels.to(PRESENT);
+            ManagedChannel former = channels.channel(FORMER);
+            channels.channel(PRESENT);
 
-            assertThat(channels.to(FORMER)).isSameAs(former);
+            assertThat(channels.channel(FORMER)).isSameAs(former);
             assertThat(former.isShutdown()).isFalse();
         }
     }

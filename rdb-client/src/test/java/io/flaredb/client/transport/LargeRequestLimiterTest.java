@@ -14,77 +14,82 @@ import org.junit.jupiter.api.Timeout;
 class LargeRequestLimiterTest {
     private static final long MIB = 1 << 20;
 
-    private final LargeRequestLimiter requests = new LargeRequestLimiter();
+    private final LargeRequestLimiter limiter = new LargeRequestLimiter();
 
     @Test
-    void letsTwoOfTheLargestPassAndTheOthersInTheirOrder() {
-        assertThat(requests.enter(16 * MIB)).isDone();
-        assertThat(requests.enter(16 * MIB)).isDone();
-        CompletableFuture<Void> third = requests.enter(16 * MIB);
-        CompletableFuture<Void> fourth = requests.enter(16 * MIB);
+    void admitsTwoMaximumSizeRequestsAndQueuesTheRestInOrder() {
+        assertThat(limiter.acquire(16 * MIB)).isDone();
+        assertThat(limiter.acquire(16 * MIB)).isDone();
+        CompletableFuture<Void> third = limiter.acquire(16 * MIB);
+        CompletableFuture<Void> fourth = limiter.acquire(16 * MIB);
         assertThat(third).isNotDone();
         assertThat(fourth).isNotDone();
 
-        requests.leave(16 * MIB);
+        limiter.release(16 * MIB);
         assertThat(third).isDone();
         assertThat(fourth).isNotDone();
 
-        requests.leave(16 * MIB);
+        limiter.release(16 * MIB);
         assertThat(fourth).isDone();
     }
 
     @Test
-    void letsAnyPassAlone() {
-        assertThat(requests.enter(100 * MIB)).isDone();
-        CompletableFuture<Void> next = requests.enter(100 * MIB);
+    void admitsSingleRequestOfAnySize() {
+        assertThat(limiter.acquire(100 * MIB)).isDone();
+        CompletableFuture<Void> next = limiter.acquire(100 * MIB);
         assertThat(next).isNotDone();
-        requests.leave(100 * MIB);
+        limiter.release(100 * MIB);
         assertThat(next).isDone();
     }
 
     @Test
-    void standsThousandsThatEndAsSoonAsTheyBegin() {
-        assertThat(requests.enter(32 * MIB)).isDone();
+    void handlesManyImmediateCompletionsWithoutStackOverflow() {
+        assertThat(limiter.acquire(32 * MIB)).isDone();
         AtomicInteger ended = new AtomicInteger();
         for (int i = 0; i < 100_000; i++) {
-            requests.enter(32 * MIB)
+            limiter.acquire(32 * MIB)
                     .thenRun(() -> {
                         ended.incrementAndGet();
-                        requests.leave(32 * MIB);
+                        limiter.release(32 * MIB);
                     });
         }
-        requests.leave(32 * MIB);
+        limiter.release(32 * MIB);
         assertThat(ended).hasValue(100_000);
     }
 
     @Test
-    void passesOverWhoHasGivenUp() {
-        assertThat(requests.enter(32 * MIB)).isDone();
-        CompletableFuture<Void> late = requests.enter(32 * MIB);
-        CompletableFuture<Void> next = requests.enter(32 * MIB);
+    void skipsAbandonedRequest() {
+        assertThat(limiter.acquire(32 * MIB)).isDone();
+        CompletableFuture<Void> late = limiter.acquire(32 * MIB);
+        CompletableFuture<Void> next = limiter.acquire(32 * MIB);
         late.completeExceptionally(new IllegalStateException("late"));
 
-        requests.leave(32 * MIB);
+        limiter.release(32 * MIB);
         assertThat(next).isDone();
 
-        requests.leave(32 * MIB);
-        assertThat(requests.enter(32 * MIB)).isDone();
+        limiter.release(32 * MIB);
+        assertThat(limiter.acquire(32 * MIB)).isDone();
     }
 
-    /** Else the next attempt at the same request would wait for it. */
+    /** Otherwise the hedged attempt of the same request would wait for that capacity. */
     @Test
     @Timeout(60)
-    void whoIsNotAnsweredGivesItsRoomBackWhenItsPatienceIsOver() {
+    void releasesCapacityAfterAttemptTimeout() {
         try (Timer timer = new Timer("test-timer")) {
             CompletableFuture<String> late = new CompletableFuture<>();
-            long patience = MILLISECONDS.toNanos(50);
-            // Again, if a pause of the machine has used that up before the call was made.
+            long attemptTimeoutNanos = MILLISECONDS.toNanos(50);
+            // Repeated if a machine pause uses up the timeout before the call starts.
             var slow =
                     await().until(
-                                    () -> requests.send(32 * MIB, patience, timer, nanos -> late),
+                                    () ->
+                                            limiter.send(
+                                                    32 * MIB,
+                                                    attemptTimeoutNanos,
+                                                    timer,
+                                                    nanos -> late),
                                     sent -> !sent.isDone());
             var next =
-                    requests.send(
+                    limiter.send(
                             32 * MIB,
                             SECONDS.toNanos(30),
                             timer,
@@ -93,18 +98,18 @@ class LargeRequestLimiterTest {
 
             late.complete("late");
             assertThat(slow).isCompletedWithValue("late");
-            assertThat(requests.underWayBytes()).isZero();
+            assertThat(limiter.inFlightBytes()).isZero();
         }
     }
 
     @Test
-    void whoFitsDoesNotWaitBehindWhoHasGivenUp() {
-        assertThat(requests.enter(20 * MIB)).isDone();
-        CompletableFuture<Void> tooLarge = requests.enter(16 * MIB);
-        CompletableFuture<Void> small = requests.enter(MIB);
+    void admitsSmallRequestQueuedBehindAbandonedOne() {
+        assertThat(limiter.acquire(20 * MIB)).isDone();
+        CompletableFuture<Void> tooLarge = limiter.acquire(16 * MIB);
+        CompletableFuture<Void> small = limiter.acquire(MIB);
         tooLarge.completeExceptionally(new IllegalStateException("late"));
 
-        requests.leave(0); // as who has given up does
+        limiter.release(0); // as send() does for an abandoned request
         assertThat(small).isDone();
     }
 }

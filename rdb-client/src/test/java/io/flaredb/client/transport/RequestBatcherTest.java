@@ -34,22 +34,22 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Requests that share a stream, over a real socket. */
+/** Tests request batching over a real socket. */
 @Timeout(60)
 class RequestBatcherTest {
     private static final long LONG_NANOS = TimeUnit.SECONDS.toNanos(60);
-    private static final long SHORT_NANOS = SingleStoreFixture.IMPATIENT.timeout().toNanos();
+    private static final long SHORT_NANOS = SingleStoreFixture.SHORT_TIMEOUT.timeout().toNanos();
 
     private final ScriptedStore store = new ScriptedStore();
     private final ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
     private ScriptedServer server;
     private long sequence;
-    private RequestBatcher queue;
+    private RequestBatcher batcher;
 
     @BeforeEach
     void start() {
         server = ScriptedServer.start(store);
-        queue = channels.commands(Addresses.parse(server.address()));
+        batcher = channels.batcher(Addresses.parse(server.address()));
     }
 
     @AfterEach
@@ -65,25 +65,25 @@ class RequestBatcherTest {
                         .setRequestId(RequestId.newBuilder().setSequence(++sequence))
                         .setKey(ByteString.copyFromUtf8(key))
                         .build();
-        return queue.send(batching, request, timeoutNanos, timeoutNanos, () -> {});
+        return batcher.send(batching, request, timeoutNanos, timeoutNanos, () -> {});
     }
 
     private CompletableFuture<RawGetResponse> get(String key) {
         var batching = Objects.requireNonNull(KvMethod.RAW_GET.batching());
         RawGetRequest request =
                 RawGetRequest.newBuilder().setKey(ByteString.copyFromUtf8(key)).build();
-        return queue.send(batching, request, LONG_NANOS, LONG_NANOS, () -> {});
+        return batcher.send(batching, request, LONG_NANOS, LONG_NANOS, () -> {});
     }
 
-    /** Sends while the event loop is busy with an answer's dependent. */
-    private List<CompletableFuture<RawPutResponse>> putsInOneGo(int count) throws Exception {
+    /** Sends requests while the event loop is blocked in a dependent stage. */
+    private List<CompletableFuture<RawPutResponse>> queuePuts(int count) throws Exception {
         CountDownLatch busy = new CountDownLatch(1);
         CountDownLatch go = new CountDownLatch(1);
         CompletableFuture<Void> first;
-        synchronized (store) { // which cannot answer before there is a dependent
+        synchronized (store) { // delays the response until the stage is attached
             first =
                     get("first")
-                            .thenAccept(answer -> {
+                            .thenAccept(response -> {
                                 busy.countDown();
                                 waitFor(go);
                             });
@@ -107,8 +107,8 @@ class RequestBatcherTest {
     }
 
     @Test
-    void sendsTogetherWhatWaits() throws Exception {
-        putsInOneGo(16).forEach(CompletableFuture::join);
+    void batchesQueuedRequests() throws Exception {
+        queuePuts(16).forEach(CompletableFuture::join);
 
         assertThat(store.messageSizes).containsExactly(1, 16);
         assertThat(store.raw).hasSize(16);
@@ -116,21 +116,21 @@ class RequestBatcherTest {
     }
 
     @Test
-    void leavesHalfOfThemForTheNextMessage() throws Exception {
-        putsInOneGo(60).forEach(CompletableFuture::join);
+    void limitsBatchToHalfOfOutstandingRequests() throws Exception {
+        queuePuts(60).forEach(CompletableFuture::join);
 
         assertThat(store.messageSizes).containsExactly(1, 30, 30);
     }
 
     @Test
-    void boundsAMessage() throws Exception {
-        putsInOneGo(150).forEach(CompletableFuture::join);
+    void limitsRequestsPerMessage() throws Exception {
+        queuePuts(150).forEach(CompletableFuture::join);
 
         assertThat(store.messageSizes).containsExactly(1, 64, 64, 22);
     }
 
     @Test
-    void sendsAtOnceWhatComesAlone() {
+    void sendsSingleRequestImmediately() {
         put("a", LONG_NANOS).join();
         put("b", LONG_NANOS).join();
 
@@ -138,14 +138,14 @@ class RequestBatcherTest {
     }
 
     @Test
-    void aFailureOfOneLeavesTheOthersAlone() throws Exception {
+    void failureOfOneRequestDoesNotAffectOthers() throws Exception {
         store.then(
-                new Step.Answer(),
-                new Step.Answer(),
+                new Step.Respond(),
+                new Step.Respond(),
                 new Step.Fail(Status.INVALID_ARGUMENT.withDescription("odd")),
-                new Step.Answer());
+                new Step.Respond());
 
-        var puts = putsInOneGo(3);
+        var puts = queuePuts(3);
 
         puts.get(0).join();
         puts.get(2).join();
@@ -156,17 +156,17 @@ class RequestBatcherTest {
     }
 
     @Test
-    void answersInAnyOrder() throws Exception {
-        store.then(new Step.Answer(), new Step.ApplyAndHang(), new Step.Answer());
+    void acceptsResponsesOutOfOrder() throws Exception {
+        store.then(new Step.Respond(), new Step.ApplyAndHang(), new Step.Respond());
 
-        var puts = putsInOneGo(2);
+        var puts = queuePuts(2);
 
         puts.get(1).join();
         assertThat(puts.get(0)).isNotDone();
     }
 
     @Test
-    void givesUpWhatIsNotAnsweredAndGoesOnOverAnotherStream() {
+    void opensNewStreamAfterRequestTimesOut() {
         store.then(new Step.ApplyAndHang());
 
         CallFailedException failed = failure(put("a", SHORT_NANOS));
@@ -175,30 +175,30 @@ class RequestBatcherTest {
         assertThat(failed.status().getCode()).isEqualTo(Status.Code.DEADLINE_EXCEEDED);
         assertThat(failed.maybeSent()).isTrue();
         assertThat(store.streams).hasValue(2);
-        // Nobody waits for anything from the first one.
+        // The first stream is closed because it has no pending requests.
         await().atMost(Duration.ofSeconds(30)).until(() -> store.endedStreams.get() == 1);
     }
 
     @Test
-    void leavesWhatElseIsUnderWayOnTheOldStream() throws Exception {
+    void keepsOldStreamForItsInFlightRequests() throws Exception {
         store.then(new Step.ApplyAndHang(), new Step.ApplyAndHang());
-        var patient = put("a", LONG_NANOS);
+        var longRunning = put("a", LONG_NANOS);
         await().until(() -> store.calls() == 1);
 
         failure(put("b", SHORT_NANOS));
         put("c", LONG_NANOS).join();
 
-        assertThat(patient).isNotDone();
+        assertThat(longRunning).isNotDone();
         assertThat(store.endedStreams).hasValue(0);
     }
 
     @Test
-    void failsWhatIsUnderWayWhenTheStreamBreaks() {
+    void failsInFlightRequestsWhenStreamFails() {
         store.hangFromNowOn();
         var put = put("a", LONG_NANOS);
         await().until(() -> store.calls() == 1);
 
-        server.goAway();
+        server.stop();
 
         CallFailedException failed = failure(put);
         assertThat(failed.status().getCode()).isEqualTo(Status.Code.UNAVAILABLE);
@@ -206,37 +206,37 @@ class RequestBatcherTest {
     }
 
     @Test
-    void knowsWhatWasSurelyNotSent() {
-        server.goAway();
+    void reportsUnsentWhenStoreIsUnreachable() {
+        server.stop();
 
         assertThat(failure(put("a", LONG_NANOS)).maybeSent()).isFalse();
         assertThat(store.calls()).isZero();
     }
 
     @Test
-    void opensAnotherStreamWhenTheStoreIsBack() {
+    void opensNewStreamAfterStoreRestarts() {
         put("a", LONG_NANOS).join();
-        server.goAway();
+        server.stop();
         failure(put("b", LONG_NANOS));
 
-        server.comeBack();
+        server.restart();
         channels.retryConnecting(Addresses.parse(server.address()));
         await().ignoreExceptions().until(() -> put("c", LONG_NANOS).join() != null);
     }
 
     @Test
-    void failsWhatComesAfterTheEnd() {
+    void failsRequestAfterClose() {
         channels.close();
 
         assertThat(failure(put("a", LONG_NANOS)).maybeSent()).isFalse();
     }
 
     @Test
-    void failsWhatTheLoopComesToAtItsVeryEnd() {
+    void failsRequestDuringEventLoopShutdown() {
         DefaultEventLoop loop = new DefaultEventLoop();
-        ManagedChannel channel = channels.to(Addresses.parse(server.address()));
+        ManagedChannel channel = channels.channel(Addresses.parse(server.address()));
         channel.shutdownNow();
-        queue = new RequestBatcher(loop, channel);
+        batcher = new RequestBatcher(loop, channel);
         CountDownLatch go = new CountDownLatch(1);
         loop.execute(() -> waitFor(go));
         CompletableFuture<CompletableFuture<?>> sent = new CompletableFuture<>();
@@ -252,9 +252,9 @@ class RequestBatcherTest {
         assertThat(failed.maybeSent()).isFalse();
     }
 
-    /** Whose caller may go on: a deep recursion that it catches, say. */
+    /** The caller may catch the error and continue, for example after a deep recursion. */
     @Test
-    void anErrorOnTheWaySendsNothingAndHoldsUpNobody() {
+    void errorWhileQueueingSendsNothingAndDoesNotBlockLaterRequests() {
         AtomicBoolean full = new AtomicBoolean(true);
         DefaultEventLoop loop =
                 new DefaultEventLoop() {
@@ -266,7 +266,7 @@ class RequestBatcherTest {
                         super.execute(task);
                     }
                 };
-        queue = new RequestBatcher(loop, channels.to(Addresses.parse(server.address())));
+        batcher = new RequestBatcher(loop, channels.channel(Addresses.parse(server.address())));
         assertThatThrownBy(() -> put("a", LONG_NANOS)).isInstanceOf(StackOverflowError.class);
 
         put("b", LONG_NANOS).join();

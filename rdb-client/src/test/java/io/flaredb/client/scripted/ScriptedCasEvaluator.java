@@ -13,9 +13,9 @@ import io.flaredb.proto.kv.Conflict;
 import io.flaredb.proto.kv.Swapped;
 import java.util.Map;
 
-/** Swaps on the records of a scripted store. */
-final class ScriptedSwaps {
-    private ScriptedSwaps() {}
+/** Applies compare-and-swap operations to the data of a scripted store. */
+final class ScriptedCasEvaluator {
+    private ScriptedCasEvaluator() {}
 
     static CompareAndSwapResponse swap(
             Map<Bytes, VersionedValue> cas, CompareAndSwapRequest request) {
@@ -37,13 +37,13 @@ final class ScriptedSwaps {
         return CompareAndSwapResponse.newBuilder().setConflict(conflict).build();
     }
 
-    /** What a repeat is answered. */
+    /** Returns the response to a duplicate request. */
     static CompareAndSwapResponse withoutValue(CompareAndSwapResponse first) {
-        CompareAndSwapResponse.Builder repeat = first.toBuilder();
-        if (repeat.hasConflict()) {
-            repeat.getConflictBuilder().clearCurrentValue().setValueOmitted(true);
+        CompareAndSwapResponse.Builder duplicate = first.toBuilder();
+        if (duplicate.hasConflict()) {
+            duplicate.getConflictBuilder().clearCurrentValue().setValueOmitted(true);
         }
-        return repeat.build();
+        return duplicate.build();
     }
 
     static CasBatchResponse batch(Map<Bytes, VersionedValue> cas, CasBatchRequest request) {

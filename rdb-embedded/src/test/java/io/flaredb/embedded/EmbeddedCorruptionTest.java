@@ -16,45 +16,45 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A byte on the disk is another one than was written. */
-class EmbeddedDamageTest {
+/** Tests how an embedded store reacts to corruption on disk. */
+class EmbeddedCorruptionTest {
     private static final String WRITTEN = "a value that is found again on the disk";
-    private static final Bytes DAMAGED = Bytes.utf8("damaged");
-    private static final Bytes WHOLE = Bytes.utf8("whole");
+    private static final Bytes CORRUPTED = Bytes.utf8("damaged");
+    private static final Bytes INTACT = Bytes.utf8("whole");
 
     @TempDir Path dir;
 
     @Test
-    void doesNothingMoreOnceAReadHasMetDamage() throws Exception {
+    void stopsAfterReadDetectsCorruption() throws Exception {
         try (FlareDb db = FlareDb.openEmbedded(dir, FlareDbContract.OPTIONS)) {
-            db.raw().put(DAMAGED, Bytes.utf8(WRITTEN));
-            db.raw().put(WHOLE, WHOLE); // the last entry of the log is read at the start
+            db.raw().put(CORRUPTED, Bytes.utf8(WRITTEN));
+            db.raw().put(INTACT, INTACT); // the last log entry is read at startup
         }
         flipAByteOf(WRITTEN, dir);
         try (FlareDb db = FlareDb.openEmbedded(dir, FlareDbContract.OPTIONS)) {
-            assertThatThrownBy(() -> db.raw().get(DAMAGED))
+            assertThatThrownBy(() -> db.raw().get(CORRUPTED))
                     .isInstanceOf(CorruptionException.class)
                     .hasMessageContaining("is corrupt");
 
-            assertStopped(() -> db.raw().put(WHOLE, WHOLE));
-            assertStopped(() -> db.raw().get(WHOLE));
-            assertStopped(() -> db.cas().get(WHOLE));
+            assertStopped(() -> db.raw().put(INTACT, INTACT));
+            assertStopped(() -> db.raw().get(INTACT));
+            assertStopped(() -> db.cas().get(INTACT));
             assertStopped(() -> db.tso().next());
             assertStopped(() -> db.cluster().stores());
         }
     }
 
     @Test
-    void isNotOpenedIfItMeetsDamageInWhatItsLogChanges() throws Exception {
+    void failsToOpenWhenLogReplayDetectsCorruption() throws Exception {
         Path original = dir.resolve("original");
         long version;
         try (FlareDb db = FlareDb.openEmbedded(original, FlareDbContract.OPTIONS)) {
-            CasResult first = db.cas().put(DAMAGED, 0, Bytes.utf8(WRITTEN));
+            CasResult first = db.cas().put(CORRUPTED, 0, Bytes.utf8(WRITTEN));
             version = ((CasResult.Swapped) first).version();
         }
         try (FlareDb db = FlareDb.openEmbedded(original, FlareDbContract.OPTIONS)) {
-            db.cas().put(DAMAGED, version, WHOLE);
-            copy(original, dir.resolve("killed")); // only the log has the last write
+            db.cas().put(CORRUPTED, version, INTACT);
+            copy(original, dir.resolve("killed")); // the last write is only in the Raft log
         }
         flipAByteOf(WRITTEN, dir.resolve("killed"));
 
@@ -78,18 +78,18 @@ class EmbeddedDamageTest {
                 .hasMessageStartingWith("the embedded store has stopped: ");
     }
 
-    /** In the table that the record is in, not in the log. */
+    /** Corrupts the value in its SST file, but not in the Raft log. */
     private static void flipAByteOf(String written, Path dir) throws IOException {
         int flipped = 0;
-        try (DirectoryStream<Path> tables =
+        try (DirectoryStream<Path> sstFiles =
                 Files.newDirectoryStream(dir.resolve("store"), "*.sst")) {
-            for (Path table : tables) {
-                byte[] bytes = Files.readAllBytes(table);
+            for (Path sstFile : sstFiles) {
+                byte[] bytes = Files.readAllBytes(sstFile);
                 String text = new String(bytes, StandardCharsets.ISO_8859_1);
                 int at = text.indexOf(written);
                 if (at >= 0) {
                     bytes[at] ^= 1;
-                    Files.write(table, bytes);
+                    Files.write(sstFile, bytes);
                     flipped++;
                 }
             }

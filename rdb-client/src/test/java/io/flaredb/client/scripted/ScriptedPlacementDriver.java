@@ -33,28 +33,28 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** A placement driver that says what a test tells it to. */
-public final class ScriptedPlacement extends PlacementDriverGrpc.PlacementDriverImplBase {
+/** A placement driver whose responses are controlled by the test. */
+public final class ScriptedPlacementDriver extends PlacementDriverGrpc.PlacementDriverImplBase {
     public volatile long clusterId = 77;
     public volatile List<RegionRoute> routes = List.of();
 
-    public volatile int routesPerAnswer = 1_000;
+    public volatile int routesPerResponse = 1_000;
 
-    /** Whether a question about cluster and regions is not answered. */
+    /** Whether metadata requests get no response. */
     public volatile BooleanSupplier hangs = () -> false;
 
-    /** Answers one request for timestamps; null: not at all. */
-    public volatile Function<GetTsoRequest, @Nullable GetTsoResponse> timestamps = this::grow;
+    /** Computes the response to a timestamp request, or null to send none. */
+    public volatile Function<GetTsoRequest, @Nullable GetTsoResponse> timestamps = this::allocate;
 
     public final AtomicInteger lookups = new AtomicInteger();
-    public final AtomicInteger scans = new AtomicInteger(); // that are answered
+    public final AtomicInteger scans = new AtomicInteger(); // counted after responding
     public final List<Integer> timestampCounts = new CopyOnWriteArrayList<>();
     public final AtomicInteger openStreams = new AtomicInteger();
     public final AtomicInteger openedStreams = new AtomicInteger();
-    private final AtomicLong greatest = new AtomicLong(1_000);
+    private final AtomicLong maxTimestamp = new AtomicLong(1_000);
 
-    public GetTsoResponse grow(GetTsoRequest request) {
-        long last = greatest.addAndGet(request.getCount());
+    public GetTsoResponse allocate(GetTsoRequest request) {
+        long last = maxTimestamp.addAndGet(request.getCount());
         return timestamps(last - request.getCount() + 1, request.getCount());
     }
 
@@ -83,7 +83,9 @@ public final class ScriptedPlacement extends PlacementDriverGrpc.PlacementDriver
                 .build();
     }
 
-    /** One region with all keys and a replica on each of the stores, which are numbered from 1. */
+    /**
+     * Returns a region that covers all keys, with a replica on each store. Store IDs start at 1.
+     */
     public static RegionRoute replicated(long epochVersion, long leader, String... addresses) {
         RegionRoute.Builder route = route(1, "", "", epochVersion, 1, addresses[0]).toBuilder();
         for (int i = 1; i < addresses.length; i++) {
@@ -93,7 +95,7 @@ public final class ScriptedPlacement extends PlacementDriverGrpc.PlacementDriver
         return route.setLeader(route.getRegion().getPeers((int) leader - 1)).build();
     }
 
-    /** One region with all keys on one store. */
+    /** Places one region that covers all keys on one store. */
     public void everythingOn(String storeAddress) {
         routes = List.of(route(1, "", "", 1, 1, storeAddress));
     }
@@ -101,7 +103,7 @@ public final class ScriptedPlacement extends PlacementDriverGrpc.PlacementDriver
     @Override
     public void getClusterInfo(
             GetClusterInfoRequest request, StreamObserver<GetClusterInfoResponse> out) {
-        answer(
+        respond(
                 out,
                 GetClusterInfoResponse.newBuilder()
                         .setClusterId(clusterId)
@@ -129,16 +131,16 @@ public final class ScriptedPlacement extends PlacementDriverGrpc.PlacementDriver
                 .filter(route -> KvMessageMapper.toRange(route.getRegion()).contains(key))
                 .findFirst()
                 .ifPresent(response::setRoute);
-        answer(out, response.build());
+        respond(out, response.build());
     }
 
     @Override
     public void scanRegions(ScanRegionsRequest request, StreamObserver<ScanRegionsResponse> out) {
-        KeyRange asked =
+        KeyRange requested =
                 new KeyRange(
                         KvMessageMapper.toBytes(request.getStartKey()),
                         KvMessageMapper.toBytes(request.getEndKey()));
-        answer(
+        respond(
                 out,
                 ScanRegionsResponse.newBuilder()
                         .setClusterId(clusterId)
@@ -146,9 +148,9 @@ public final class ScriptedPlacement extends PlacementDriverGrpc.PlacementDriver
                                 routes.stream()
                                         .filter(route ->
                                                 !KvMessageMapper.toRange(route.getRegion())
-                                                        .intersect(asked)
+                                                        .intersect(requested)
                                                         .isEmpty())
-                                        .limit(Math.min(routesPerAnswer, request.getLimit()))
+                                        .limit(Math.min(routesPerResponse, request.getLimit()))
                                         .toList())
                         .build());
         scans.incrementAndGet();
@@ -172,7 +174,7 @@ public final class ScriptedPlacement extends PlacementDriverGrpc.PlacementDriver
                                                         .setCapacityBytes(9)
                                                         .setRegionCount(1)
                                                         .setWritable(true))));
-        answer(out, response.build());
+        respond(out, response.build());
     }
 
     @Override
@@ -186,7 +188,7 @@ public final class ScriptedPlacement extends PlacementDriverGrpc.PlacementDriver
                 @Nullable GetTsoResponse response;
                 try {
                     response = timestamps.apply(request);
-                } catch (RuntimeException e) { // the script says: break the stream
+                } catch (RuntimeException e) { // the test wants the stream to fail
                     out.onError(e);
                     return;
                 }
@@ -208,11 +210,11 @@ public final class ScriptedPlacement extends PlacementDriverGrpc.PlacementDriver
         };
     }
 
-    private <A> void answer(StreamObserver<A> out, A answer) {
+    private <A> void respond(StreamObserver<A> out, A response) {
         if (hangs.getAsBoolean()) {
             return;
         }
-        out.onNext(answer);
+        out.onNext(response);
         out.onCompleted();
     }
 }

@@ -20,46 +20,49 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
 
-/** The placement driver of the same process, as a store asks it. Thread-safe. */
-record InProcessPlacement(PlacementDriver driver) implements PdClient {
+/**
+ * Implements the store's {@link PdClient} by calling a placement driver in the same process.
+ * Thread-safe.
+ */
+record InProcessPdClient(PlacementDriver driver) implements PdClient {
     @Override
     public RegisterStoreResponse register(RegisterStoreRequest request) {
-        return ask(() -> driver.registerStore(request));
+        return call(() -> driver.registerStore(request));
     }
 
     @Override
     public BootstrapResponse bootstrap(BootstrapRequest request) {
-        return ask(() -> driver.bootstrap(request));
+        return call(() -> driver.bootstrap(request));
     }
 
     @Override
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
-        return ask(() -> driver.storeHeartbeat(request));
+        return call(() -> driver.storeHeartbeat(request));
     }
 
     @Override
     public RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
-        return ask(() -> driver.regionHeartbeat(request));
+        return call(() -> driver.regionHeartbeat(request));
     }
 
     @Override
     public long allocatePeerId(long clusterId) {
-        return ask(driver::allocatePeerId);
+        return call(driver::allocatePeerId);
     }
 
     @Override
     public List<StoreStatus> stores(long clusterId) {
-        return ask(driver::stores);
+        return call(driver::stores);
     }
 
     @Override
     public Optional<Region> region(long clusterId, Bytes key) {
-        return ask(() -> driver.route(key).map(RegionRoute::getRegion));
+        return call(() -> driver.route(key).map(RegionRoute::getRegion));
     }
 
-    private static <A> A ask(Supplier<A> question) {
+    private static <R> R call(Supplier<R> request) {
         try {
-            return question.get();
+            return request.get();
         } catch (PlacementDriverException e) {
             String message = String.valueOf(e.getMessage());
             throw switch (e) {

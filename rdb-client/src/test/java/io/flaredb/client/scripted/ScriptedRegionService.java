@@ -21,39 +21,39 @@ import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.jspecify.annotations.Nullable;
 
-/** A store's care for regions, in words only: notes what it is asked for. */
-public final class ScriptedRegions extends FlareRegionGrpc.FlareRegionImplBase {
-    /** "transfer 2", "add 4", "remove 3", "start". */
-    public final List<String> asked = new CopyOnWriteArrayList<>();
+/** A region administration service that records requests without executing them. */
+public final class ScriptedRegionService extends FlareRegionGrpc.FlareRegionImplBase {
+    /** The accepted requests, such as "transfer 2", "add 4", "remove 3" or "start". */
+    public final List<String> requests = new CopyOnWriteArrayList<>();
 
     public final List<RegionContext> contexts = new CopyOnWriteArrayList<>();
 
-    public volatile @Nullable RegionError refusal;
+    public volatile @Nullable RegionError rejection;
     public volatile @Nullable Status failure;
     public volatile Region region = Region.getDefaultInstance();
     public final List<Peer> checked =
-            new CopyOnWriteArrayList<>(); // of whom the result was asked for
-    public volatile @Nullable GetHashResponse check = // null: no answer
+            new CopyOnWriteArrayList<>(); // peers whose checksum was requested
+    public volatile @Nullable GetHashResponse check = // null: do not respond
             GetHashResponse.getDefaultInstance();
 
     private <A> void serve(
-            String what, RegionContext context, StreamObserver<A> out, A refused, A done) {
+            String description, RegionContext context, StreamObserver<A> out, A rejected, A done) {
         contexts.add(context);
         Status failed = failure;
         if (failed != null) {
-            asked.add(what);
+            requests.add(description);
             out.onError(failed.asRuntimeException());
             return;
         }
-        if (refusal == null) {
-            asked.add(what);
+        if (rejection == null) {
+            requests.add(description);
         }
-        out.onNext(refusal == null ? done : refused);
+        out.onNext(rejection == null ? done : rejected);
         out.onCompleted();
     }
 
     private RegionError error() {
-        RegionError error = refusal;
+        RegionError error = rejection;
         return error == null ? RegionError.getDefaultInstance() : error;
     }
 
@@ -101,11 +101,11 @@ public final class ScriptedRegions extends FlareRegionGrpc.FlareRegionImplBase {
     @Override
     public void getHash(GetHashRequest request, StreamObserver<GetHashResponse> out) {
         checked.add(request.getPeer());
-        GetHashResponse answer = check;
+        GetHashResponse response = check;
         if (request.getCheckId() != 5) {
             out.onError(Status.INVALID_ARGUMENT.asRuntimeException());
-        } else if (answer != null) {
-            out.onNext(answer);
+        } else if (response != null) {
+            out.onNext(response);
             out.onCompleted();
         }
     }
