@@ -241,6 +241,9 @@ class EmbeddedFlareDbTest {
 
             assertThat(Thread.getAllStackTraces().keySet())
                     .filteredOn(thread -> !thread.isDaemon() && !before.contains(thread))
+                    // Netty starts this short-lived thread while an earlier test's client shuts
+                    // down.
+                    .filteredOn(thread -> !thread.getName().startsWith("globalEventExecutor"))
                     .isEmpty();
         }
     }

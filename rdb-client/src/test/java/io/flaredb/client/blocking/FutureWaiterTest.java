@@ -42,9 +42,9 @@ class FutureWaiterTest {
 
             ForkJoinTask<String> waiting = pool.submit(() -> FutureWaiter.read(running));
             await().atMost(TIMEOUT).until(() -> running.getNumberOfDependents() > 1);
-            running.complete("answer");
+            running.complete("result");
 
-            assertThat(waiting.join()).isEqualTo("answer");
+            assertThat(waiting.join()).isEqualTo("result");
         } finally {
             pool.shutdownNow();
         }
