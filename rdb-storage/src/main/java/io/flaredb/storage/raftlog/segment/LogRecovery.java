@@ -76,7 +76,7 @@ final class LogRecovery {
         }
         if (numbers.isEmpty()) {
             throw new DataCorruptionException(
-                    folder.path() + " is damaged: it has no log files", null);
+                    folder.path() + " is corrupt: it has no log files", null);
         }
         int first = numbers.size() - 1;
         while (first > 0 && numbers.get(first - 1) == numbers.get(first) - 1) {
@@ -222,7 +222,7 @@ final class LogRecovery {
             log.forEach((index, position, sizeBytes) -> {
                 if (position == 0) {
                     throw new DataCorruptionException(
-                            "%s is damaged: entry %s of region %s is missing"
+                            "%s is corrupt: entry %s of region %s is missing"
                                     .formatted(
                                             folder.path(),
                                             Long.toUnsignedString(index),

@@ -134,7 +134,7 @@ final class LogSegments {
                                 RecordHeader.offset(place.position()),
                                 folder.file(RecordHeader.segment(place.position())));
         return failed == null
-                ? new DataCorruptionException(entry + " is damaged", null)
+                ? new DataCorruptionException(entry + " is corrupt", null)
                 : new ReadFailedException(entry + " cannot be read: " + failed, failed);
     }
 

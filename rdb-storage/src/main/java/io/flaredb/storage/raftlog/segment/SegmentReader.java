@@ -95,7 +95,7 @@ final class SegmentReader implements AutoCloseable {
     }
 
     DataCorruptionException damagedAt(int at) {
-        return new DataCorruptionException(file + " is damaged at " + at, null);
+        return new DataCorruptionException(file + " is corrupt at " + at, null);
     }
 
     @Override

@@ -144,7 +144,7 @@ public final class SegmentedLog implements RaftLogStore {
         Path path = dataFolder.resolve(DIRECTORY);
         if (!Files.isDirectory(path)) {
             throw new DataCorruptionException(
-                    "data folder " + dataFolder + " is damaged: it has no " + DIRECTORY, null);
+                    "data directory " + dataFolder + " is corrupt: it has no " + DIRECTORY, null);
         }
         try {
             SegmentDirectory folder = new SegmentDirectory(path, segmentBytes);

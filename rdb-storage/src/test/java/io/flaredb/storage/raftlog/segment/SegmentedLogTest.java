@@ -267,7 +267,7 @@ class SegmentedLogTest {
             Files.write(newest(), damaged);
             assertThatThrownBy(() -> SegmentedLog.open(dir, SEGMENT_BYTES))
                     .isInstanceOf(DataCorruptionException.class)
-                    .hasMessage(newest() + " is damaged at " + at);
+                    .hasMessage(newest() + " is corrupt at " + at);
         }
     }
 
@@ -296,7 +296,7 @@ class SegmentedLogTest {
         assertThatThrownBy(() -> log.read(log.entries(ONE), 2))
                 .isInstanceOf(DataCorruptionException.class)
                 .hasMessageContaining("entry 2 of region 1")
-                .hasMessageContaining("is damaged");
+                .hasMessageContaining("is corrupt");
     }
 
     @Test
