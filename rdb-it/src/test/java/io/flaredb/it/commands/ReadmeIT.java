@@ -13,14 +13,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Pattern;
-import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Runs the shell session and the Java programs in the documentation, and checks that they print the
- * documented output.
+ * Runs the shell sessions and the Java programs in the documentation, and checks that they print
+ * the documented output.
  */
 class ReadmeIT {
     private static final String README = "README.md";
@@ -33,14 +32,15 @@ class ReadmeIT {
 
     private record Block(String language, String text) {}
 
-    /** A command of the shell session and its documented output. */
+    /** A command of the shell sessions and its documented output. */
     private record Step(String command, StringBuilder output) {}
 
     @TempDir Path directory;
 
-    @Test
-    void shellSessionPrintsDocumentedOutput() throws IOException {
-        List<Step> steps = session();
+    @ParameterizedTest
+    @ValueSource(strings = {README, "docs/tutorial.md"})
+    void shellSessionPrintsDocumentedOutput(String document) throws IOException {
+        List<Step> steps = session(document);
         assertThat(steps).hasSizeGreaterThan(8);
         try (SingleNodeCluster cluster = SingleNodeCluster.started(directory)) {
             int lastExitCode = 0;
@@ -60,7 +60,7 @@ class ReadmeIT {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {README, "docs/recipes.md"})
+    @ValueSource(strings = {README, "docs/how-to/recipes.md"})
     void javaExamplePrintsDocumentedOutput(String document) throws IOException {
         List<Block> blocks = blocks(document);
         int program = indexOfJava(blocks);
@@ -78,9 +78,9 @@ class ReadmeIT {
         }
     }
 
-    private static List<Step> session() throws IOException {
+    private static List<Step> session(String document) throws IOException {
         List<Step> steps = new ArrayList<>();
-        for (Block block : blocks(README)) {
+        for (Block block : blocks(document)) {
             // Skip the block that starts the store, because the test starts its own.
             if (!block.text().startsWith(PROMPT) || block.text().contains("flaredb dev")) {
                 continue;
