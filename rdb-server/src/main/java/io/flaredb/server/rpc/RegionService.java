@@ -137,8 +137,8 @@ public final class RegionService extends FlareRegionImplBase {
                     return GetHashResponse.newBuilder()
                             .setIndex(result.index())
                             .setChecksum(result.checksum().checksum())
-                            .setRawKeys(result.checksum().rawRecords())
-                            .setCasKeys(result.checksum().casRecords())
+                            .setRawKeys(result.checksum().rawKeys())
+                            .setCasKeys(result.checksum().casKeys())
                             .build();
                 });
     }

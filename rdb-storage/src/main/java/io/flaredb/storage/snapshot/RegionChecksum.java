@@ -23,10 +23,10 @@ import org.rocksdb.Snapshot;
  *
  * @param checksum covers every replicated column family and the region's version counters. It
  *     consists of a CRC-32 and a CRC-32C, so it detects accidental divergence but not tampering
- * @param rawRecords the number of raw keys
- * @param casRecords the number of CAS keys
+ * @param rawKeys the number of raw keys
+ * @param casKeys the number of CAS keys
  */
-public record RegionChecksum(long checksum, long rawRecords, long casRecords) {
+public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
     private static final int ENTRIES_BETWEEN_CHECKS = 256; // an entry is up to 4 MiB
 
     /**

@@ -14,40 +14,42 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * What the files of a {@link SegmentedLog} come to, read from the first record to the last.
+ * Rebuilds the in-memory state of a {@link SegmentedLog} by replaying all its records.
  *
- * <p>A power loss may leave any part of what was being written; the log then ends before the first
- * record that is not whole, and what is left behind it is wiped, lest a later record makes it count
- * again. It was never acknowledged. Anything else that does not check out is damage and stops the
- * store: if a later record knows that this one was durable, if it is not in the newest file, or if
- * entries are missing. What cannot be told from a torn write is damage to the records of the last
- * sync before a power loss.
+ * <p>A power loss can persist any part of an unsynced write. The log then ends before the first
+ * incomplete record. The remaining bytes were never acknowledged; they are zeroed so that a later
+ * append cannot make them valid again.
+ *
+ * <p>An invalid record is corruption, and stops the store, if a later record shows that it was
+ * durable or if it is not in the newest segment. Missing entries are corruption too. Corruption in
+ * the records of the last sync before a power loss cannot be distinguished from a torn write.
  */
 final class LogRecovery {
-    private final SegmentDirectory folder;
+    private final SegmentDirectory directory;
     private final Map<RegionId, RegionLogIndex> regions = new ConcurrentHashMap<>();
     private final List<LogSegment> segments = new ArrayList<>();
     private boolean markedSynced;
 
-    private LogRecovery(SegmentDirectory folder) {
-        this.folder = folder;
+    private LogRecovery(SegmentDirectory directory) {
+        this.directory = directory;
     }
 
     /**
-     * Reads all files.
+     * Replays all segment files.
      *
-     * @throws DataCorruptionException if they are damaged
+     * @throws DataCorruptionException if a file is corrupt
      */
-    static LogRecovery of(SegmentDirectory folder) throws IOException {
-        LogRecovery recovery = new LogRecovery(folder);
-        List<Integer> numbers = folder.numbers();
+    static LogRecovery of(SegmentDirectory directory) throws IOException {
+        LogRecovery recovery = new LogRecovery(directory);
+        List<Integer> numbers = directory.numbers();
         List<Integer> leftovers = recovery.removeLeftovers(numbers);
         for (int i = 0; i < numbers.size() - 1; i++) {
             recovery.readOld(numbers.get(i));
         }
         recovery.readNewest(numbers.getLast());
         for (int leftover : leftovers) {
-            Files.delete(folder.file(leftover)); // not to be used again by the same number
+            Files.delete(
+                    directory.file(leftover)); // its number may be reused, so do not recycle it
         }
         return recovery;
     }
@@ -60,23 +62,23 @@ final class LogRecovery {
         return List.copyOf(segments);
     }
 
-    /** Whether the newest segment ends in {@link Kind#SYNCED}. */
+    /** Returns whether the newest segment ends with a {@link Kind#SYNCED} marker. */
     boolean isMarkedSynced() {
         return markedSynced;
     }
 
     /**
-     * Finds what a crash left: a newest segment that was not begun yet, and old ones whose
-     * successor is gone already.
+     * Removes the segments that a crash left behind from {@code numbers} and returns them: an
+     * uninitialized newest segment, and old segments whose successor is already retired.
      */
     private List<Integer> removeLeftovers(List<Integer> numbers) throws IOException {
         List<Integer> leftovers = new ArrayList<>();
-        if (!numbers.isEmpty() && !isBegun(numbers.getLast())) {
+        if (!numbers.isEmpty() && !isInitialized(numbers.getLast())) {
             leftovers.add(numbers.removeLast());
         }
         if (numbers.isEmpty()) {
             throw new DataCorruptionException(
-                    folder.path() + " is corrupt: it has no log files", null);
+                    directory.path() + " is corrupt: it has no log files", null);
         }
         int first = numbers.size() - 1;
         while (first > 0 && numbers.get(first - 1) == numbers.get(first) - 1) {
@@ -88,11 +90,11 @@ final class LogRecovery {
         return leftovers;
     }
 
-    /** Whether the records are there that a segment begins with. */
-    private boolean isBegun(int number) throws IOException {
-        try (SegmentReader bytes = new SegmentReader(number, folder.file(number))) {
+    /** Returns whether the segment's START and STATE records are complete. */
+    private boolean isInitialized(int number) throws IOException {
+        try (SegmentReader bytes = new SegmentReader(number, directory.file(number))) {
             RecordHeader start = bytes.record(0);
-            int at = RecordHeader.HEAD_BYTES;
+            int at = RecordHeader.HEADER_BYTES;
             for (long i = 0; start != null && i < start.region(); i++) {
                 RecordHeader state = bytes.record(at);
                 if (state == null) {
@@ -102,7 +104,7 @@ final class LogRecovery {
                 }
             }
             if (start == null && bytes.wasSyncedBeyond(0)) {
-                throw bytes.damagedAt(0);
+                throw bytes.corruptionAt(0);
             }
             return start != null;
         }
@@ -111,61 +113,63 @@ final class LogRecovery {
     private void readOld(int number) throws IOException {
         int end;
         try (SegmentReader next =
-                new SegmentReader(number + 1, folder.file(number + 1), RecordHeader.HEAD_BYTES)) {
+                new SegmentReader(
+                        number + 1, directory.file(number + 1), RecordHeader.HEADER_BYTES)) {
             RecordHeader start = next.record(0);
             if (start == null) {
-                throw next.damagedAt(0);
+                throw next.corruptionAt(0);
             }
             end = (int) start.index();
         }
-        try (SegmentReader bytes = new SegmentReader(number, folder.file(number))) {
+        try (SegmentReader bytes = new SegmentReader(number, directory.file(number))) {
             int found = readRecords(bytes, end);
             if (found != end) {
-                throw bytes.damagedAt(found);
+                throw bytes.corruptionAt(found);
             }
         }
-        segments.add(folder.open(number, end));
+        segments.add(directory.open(number, end));
     }
 
     private void readNewest(int number) throws IOException {
-        try (SegmentReader bytes = new SegmentReader(number, folder.file(number))) {
+        try (SegmentReader bytes = new SegmentReader(number, directory.file(number))) {
             int end = readRecords(bytes, Integer.MAX_VALUE);
             if (bytes.wasSyncedBeyond(end)) {
-                throw bytes.damagedAt(end);
+                throw bytes.corruptionAt(end);
             }
-            checkComplete(); // before anything is changed
-            LogSegment newest = folder.open(number, end);
+            checkComplete(); // before any file is modified
+            LogSegment newest = directory.open(number, end);
             segments.add(newest);
             markedSynced =
-                    bytes.record(end) != null && bytes.endOfData() <= end + RecordHeader.HEAD_BYTES;
+                    bytes.record(end) != null
+                            && bytes.endOfData() <= end + RecordHeader.HEADER_BYTES;
             if (!markedSynced) {
-                // All of it, not only what seems to be there: of what it could not write the
-                // kernel may keep a copy that it takes for written.
+                // Rewrite the entire file. After a failed write, the kernel may keep pages that it
+                // considers clean although they never reached the disk.
                 newest.zero(end, bytes.size());
-                newest.makeRoom(end);
+                newest.preallocate(end);
                 newest.file().write(bytes.upTo(end), 0);
             }
         }
     }
 
-    /** Returns where the records end, at {@code mostEnd} at the latest. */
-    private int readRecords(SegmentReader bytes, int mostEnd) {
+    /** Replays the records below {@code maxEnd} and returns the offset at which they end. */
+    private int readRecords(SegmentReader bytes, int maxEnd) {
         int at = 0;
-        while (at < mostEnd) {
+        while (at < maxEnd) {
             RecordHeader record = bytes.record(at);
             if (record == null || record.kind() == Kind.SYNCED) {
                 break;
             }
-            if (!follow(record, at, bytes)) {
-                throw bytes.damagedAt(at);
+            if (!replay(record, at, bytes)) {
+                throw bytes.corruptionAt(at);
             }
             at += record.sizeBytes();
         }
         return at;
     }
 
-    /** Returns false if the record does not fit those before it. */
-    private boolean follow(RecordHeader record, int at, SegmentReader bytes) {
+    /** Applies one record. Returns false if it is inconsistent with the preceding records. */
+    private boolean replay(RecordHeader record, int at, SegmentReader bytes) {
         long index = record.index();
         long position = bytes.position(at);
         return switch (record.kind()) {
@@ -173,9 +177,9 @@ final class LogRecovery {
             case STATE -> restoreOrCompare(log(record), index, bytes.payload(record, at));
             case ENTRY, CONFIGURATION -> {
                 RegionLogIndex log = log(record);
-                boolean fits = index == log.lastIndex() + 1;
+                boolean consecutive = index == log.lastIndex() + 1;
                 log.append(position, record.sizeBytes(), record.kind() == Kind.CONFIGURATION);
-                yield fits;
+                yield consecutive;
             }
             case MOVED_ENTRY, MOVED_CONFIGURATION ->
                     log(record)
@@ -184,12 +188,12 @@ final class LogRecovery {
                                     position,
                                     record.sizeBytes(),
                                     record.kind() == Kind.MOVED_CONFIGURATION);
-            case PREFIX_CUT -> {
-                log(record).cutPrefix(index);
+            case TRUNCATE_PREFIX -> {
+                log(record).truncatePrefix(index);
                 yield true;
             }
-            case SUFFIX_CUT -> {
-                log(record).cutSuffix(index);
+            case TRUNCATE_SUFFIX -> {
+                log(record).truncateSuffix(index);
                 yield true;
             }
             case RESET -> {
@@ -207,7 +211,10 @@ final class LogRecovery {
         return regions.computeIfAbsent(new RegionId(record.region()), RegionLogIndex::new);
     }
 
-    /** Only of what is in the oldest segment nothing is known when its states are read. */
+    /**
+     * Restores a region's state from the oldest segment. In later segments, verifies that the
+     * recorded state matches the replayed state.
+     */
     private boolean restoreOrCompare(RegionLogIndex log, long firstIndex, byte[] state) {
         if (segments.isEmpty()) {
             log.restore(firstIndex, state);
@@ -216,7 +223,7 @@ final class LogRecovery {
         return log.firstIndex() == firstIndex && Arrays.equals(log.state(), state);
     }
 
-    /** What was in segments before the oldest must have been moved. */
+    /** Verifies that all live entries of retired segments were relocated. */
     private void checkComplete() {
         for (RegionLogIndex log : regions.values()) {
             log.forEach((index, position, sizeBytes) -> {
@@ -224,7 +231,7 @@ final class LogRecovery {
                     throw new DataCorruptionException(
                             "%s is corrupt: entry %s of region %s is missing"
                                     .formatted(
-                                            folder.path(),
+                                            directory.path(),
                                             Long.toUnsignedString(index),
                                             log.region()),
                             null);

@@ -5,11 +5,11 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 
 /**
- * One file of the {@link SegmentedLog}. Zeros are written ahead of the records, so that nearly all
- * of these overwrite blocks that exist: a sync then has nothing to write but them.
+ * One file of the {@link SegmentedLog}. The file is preallocated with zeros, so almost all records
+ * overwrite existing blocks and a sync does not have to write file metadata.
  *
- * <p>Any thread reads. All else belongs to who holds the log's lock, except {@link #sync}, which is
- * run by one thread at a time.
+ * <p>Any thread may read. {@link #sync} is called by one thread at a time. All other changes
+ * require the log's lock.
  */
 final class LogSegment {
     static final int STEP_BYTES = 1 << 20;
@@ -18,23 +18,25 @@ final class LogSegment {
 
     private final int number;
     private final UninterruptibleFile file;
-    private final int usualBytes;
+    private final int targetBytes;
     private long fileBytes;
     private volatile int end;
     private volatile int syncedTo;
 
-    /** Size of its records that are entries of a log still. */
-    private long neededBytes;
+    /** Total size of the records in this segment that hold live or retained entries. */
+    private long liveBytes;
 
     /**
-     * @param usualBytes what the file becomes if no record needs more
-     * @param fileBytes what it is long now
-     * @param end where its records end
+     * Creates a segment for an open file.
+     *
+     * @param targetBytes the size to which the file grows, unless an append needs more
+     * @param fileBytes the current size of the file
+     * @param end the offset after the last record
      */
-    LogSegment(int number, UninterruptibleFile file, int usualBytes, long fileBytes, int end) {
+    LogSegment(int number, UninterruptibleFile file, int targetBytes, long fileBytes, int end) {
         this.number = number;
         this.file = file;
-        this.usualBytes = usualBytes;
+        this.targetBytes = targetBytes;
         this.fileBytes = fileBytes;
         this.end = end;
     }
@@ -47,35 +49,38 @@ final class LogSegment {
         return file;
     }
 
-    /** Where the next record goes. */
+    /** Returns the offset of the next record. */
     int end() {
         return end;
     }
 
-    /** Up to where all is surely durable. */
+    /** Returns the offset up to which the file is known to be durable. */
     int syncedTo() {
         return syncedTo;
     }
 
-    long neededBytes() {
-        return neededBytes;
+    long liveBytes() {
+        return liveBytes;
     }
 
-    void addNeededBytes(long bytes) {
-        neededBytes += bytes;
+    void addLiveBytes(long bytes) {
+        liveBytes += bytes;
     }
 
-    /** Records up to {@code next} are written. */
+    /** Publishes the records written up to offset {@code next}. */
     void moveEnd(int next) {
         end = next;
     }
 
-    /** For records up to {@code offset}, and {@link RecordHeader.Kind#SYNCED} behind them. */
-    void makeRoom(long offset) throws IOException {
-        long enough = offset + RecordHeader.HEAD_BYTES;
-        if (enough > fileBytes) {
-            long steps = (enough + STEP_BYTES - 1) / STEP_BYTES * STEP_BYTES;
-            long next = Math.max(enough, Math.min(steps, usualBytes));
+    /**
+     * Preallocates space for records up to {@code offset} and a {@link RecordHeader.Kind#SYNCED}
+     * marker after them.
+     */
+    void preallocate(long offset) throws IOException {
+        long required = offset + RecordHeader.HEADER_BYTES;
+        if (required > fileBytes) {
+            long steps = (required + STEP_BYTES - 1) / STEP_BYTES * STEP_BYTES;
+            long next = Math.max(required, Math.min(steps, targetBytes));
             zero(fileBytes, next);
             fileBytes = next;
         }
@@ -88,9 +93,9 @@ final class LogSegment {
     }
 
     /**
-     * Makes durable all records that are written when it is called.
+     * Makes all records written before this call durable.
      *
-     * @return false: they were
+     * @return false if they were already durable
      */
     boolean sync() throws IOException {
         int written = end;

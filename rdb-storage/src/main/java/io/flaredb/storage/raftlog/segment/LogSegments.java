@@ -3,7 +3,7 @@ package io.flaredb.storage.raftlog.segment;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.StorageException;
-import io.flaredb.storage.raftlog.segment.OffsetIndex.Place;
+import io.flaredb.storage.raftlog.segment.OffsetIndex.RecordLocation;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -13,17 +13,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The segments of a {@link SegmentedLog} that are in use, and reading from them. Any thread reads;
- * all else belongs to who holds the log's lock.
+ * Tracks the active segments of a {@link SegmentedLog} and reads entries from them. Any thread may
+ * read; changes require the log's lock.
  */
 final class LogSegments {
     private static final Logger LOG = LoggerFactory.getLogger(LogSegments.class);
 
-    private final SegmentDirectory folder;
-    private volatile List<LogSegment> all; // ascending without gaps, never empty
+    private final SegmentDirectory directory;
+    private volatile List<LogSegment> all; // consecutive numbers, ascending, never empty
 
-    LogSegments(SegmentDirectory folder, List<LogSegment> all) {
-        this.folder = folder;
+    LogSegments(SegmentDirectory directory, List<LogSegment> all) {
+        this.directory = directory;
         this.all = all;
     }
 
@@ -57,23 +57,29 @@ final class LogSegments {
         return at < 0 || at >= used.size() ? null : used.get(at);
     }
 
-    /** All entries of a log are needed. */
-    void need(RegionLogIndex log) {
-        log.forEach((index, position, sizeBytes) -> need(position, sizeBytes));
+    /** Counts all entries of a region as live bytes of their segments. */
+    void addLiveBytes(RegionLogIndex log) {
+        log.forEach((index, position, sizeBytes) -> addLiveBytes(position, sizeBytes));
     }
 
-    /** Of the segment with {@code position} so many bytes more are needed, or fewer. */
-    void need(long position, int bytes) {
+    /**
+     * Adds {@code bytes}, which may be negative, to the live bytes of the segment that contains
+     * {@code position}.
+     */
+    void addLiveBytes(long position, int bytes) {
         LogSegment segment = of(position);
         if (segment != null) {
-            segment.addNeededBytes(bytes);
+            segment.addLiveBytes(bytes);
         }
     }
 
-    /** Number of the oldest one that holds an entry of a log; else of the newest. */
+    /**
+     * Returns the number of the oldest segment with live bytes, or of the newest segment if there
+     * is none.
+     */
     int firstNeeded() {
         for (LogSegment segment : all) {
-            if (segment.neededBytes() > 0) {
+            if (segment.liveBytes() > 0) {
                 return segment.number();
             }
         }
@@ -81,70 +87,74 @@ final class LogSegments {
     }
 
     /**
-     * The bytes of an entry.
+     * Reads the payload of an entry.
      *
-     * @return null: the log does not reach there
-     * @throws DataCorruptionException if they are not what was written
+     * @return null if the log does not contain the index
+     * @throws DataCorruptionException if the record is corrupt
      */
     byte @Nullable [] read(RegionLogIndex log, long index) {
         while (true) {
-            Place place = log.find(index);
-            if (place == null) {
+            RecordLocation location = log.find(index);
+            if (location == null) {
                 return null;
             }
             IOException failed = null;
             try {
-                byte[] found = read(log, index, place);
+                byte[] found = read(log, index, location);
                 if (found != null) {
                     return found;
                 }
             } catch (IOException e) {
                 failed = e;
             }
-            if (place.equals(log.find(index))) { // else it was moved or cut off meanwhile
-                throw unreadable(log, index, place, failed);
+            if (location.equals(log.find(index))) { // otherwise relocated or truncated: retry
+                throw unreadable(log, index, location, failed);
             }
         }
     }
 
-    private byte @Nullable [] read(RegionLogIndex log, long index, Place place) throws IOException {
-        LogSegment segment = of(place.position());
+    private byte @Nullable [] read(RegionLogIndex log, long index, RecordLocation location)
+            throws IOException {
+        LogSegment segment = of(location.position());
         if (segment == null) {
             return null;
         }
-        ByteBuffer record = ByteBuffer.allocate(place.sizeBytes());
-        segment.file().read(record, RecordHeader.offset(place.position()));
+        ByteBuffer record = ByteBuffer.allocate(location.sizeBytes());
+        segment.file().read(record, RecordHeader.offset(location.position()));
         record.flip();
-        RecordHeader head = RecordHeader.decode(record, 0, place.position());
-        return head != null
-                        && head.region() == log.region().value()
-                        && head.index() == index
-                        && head.isWhole(record, 0)
-                ? head.payload(record, 0)
+        RecordHeader header = RecordHeader.decode(record, 0, location.position());
+        return header != null
+                        && header.region() == log.region().value()
+                        && header.index() == index
+                        && header.isPayloadIntact(record, 0)
+                ? header.payload(record, 0)
                 : null;
     }
 
     private StorageException unreadable(
-            RegionLogIndex log, long index, Place place, @Nullable IOException failed) {
+            RegionLogIndex log, long index, RecordLocation location, @Nullable IOException failed) {
         String entry =
                 "entry %s of region %s at %d in %s"
                         .formatted(
                                 Long.toUnsignedString(index),
                                 log.region(),
-                                RecordHeader.offset(place.position()),
-                                folder.file(RecordHeader.segment(place.position())));
+                                RecordHeader.offset(location.position()),
+                                directory.file(RecordHeader.segment(location.position())));
         return failed == null
                 ? new DataCorruptionException(entry + " is corrupt", null)
                 : new ReadFailedException(entry + " cannot be read: " + failed, failed);
     }
 
-    /** Closes all files; what is written to them is not lost by that. */
+    /** Closes all segment files. A failure is only logged, because it loses no data. */
     void close() {
         for (LogSegment segment : all) {
             try {
                 segment.file().close();
             } catch (IOException e) {
-                LOG.warn("a file in {} was not closed: {}", folder.path(), e.getMessage());
+                LOG.warn(
+                        "failed to close a segment file in {}: {}",
+                        directory.path(),
+                        e.getMessage());
             }
         }
     }

@@ -4,22 +4,24 @@ import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where entries of consecutive indexes are. Two arrays of numbers: a log has up to millions of
- * them. Not thread-safe.
+ * Maps a range of consecutive log indexes to record locations. It uses two primitive arrays because
+ * a log can have millions of entries. Not thread-safe.
  */
 final class OffsetIndex {
-    private static final int FEW = 16;
+    private static final int MIN_CAPACITY = 16;
 
     private final long first;
     private int count;
-    private long[] positions; // 0: not known
+    private long[] positions; // 0 if unknown
     private int[] sizes;
 
     /**
+     * The location of a record.
+     *
      * @param position see {@link RecordHeader#position}
-     * @param sizeBytes of the record
+     * @param sizeBytes the size of the record, including header and padding
      */
-    record Place(long position, int sizeBytes) {}
+    record RecordLocation(long position, int sizeBytes) {}
 
     interface Visitor {
         void visit(long index, long position, int sizeBytes);
@@ -36,17 +38,17 @@ final class OffsetIndex {
         this.sizes = sizes;
     }
 
-    /** Entries that are somewhere. */
+    /** Creates an index of {@code count} entries whose locations are not yet known. */
     static OffsetIndex unknown(long first, int count) {
         return new OffsetIndex(first, count, new long[count], new int[count]);
     }
 
-    /** Index of the first one, or of the first one there will be. */
+    /** Returns the first index or, if this is empty, the index of the next entry. */
     long first() {
         return first;
     }
 
-    /** Index behind the last one. */
+    /** Returns the index after the last entry. */
     long end() {
         return first + count;
     }
@@ -55,38 +57,38 @@ final class OffsetIndex {
         return Long.compareUnsigned(index - first, count) < 0;
     }
 
-    /** Null: it is none of them. */
-    @Nullable Place find(long index) {
+    /** Returns the location of an entry, or null if the index is out of range. */
+    @Nullable RecordLocation find(long index) {
         if (!contains(index)) {
             return null;
         }
         int at = (int) (index - first);
-        return new Place(positions[at], sizes[at]);
+        return new RecordLocation(positions[at], sizes[at]);
     }
 
     void add(long position, int sizeBytes) {
         if (count == positions.length) {
-            int more = Math.max(FEW, count + count / 2);
-            positions = Arrays.copyOf(positions, more);
-            sizes = Arrays.copyOf(sizes, more);
+            int capacity = Math.max(MIN_CAPACITY, count + count / 2);
+            positions = Arrays.copyOf(positions, capacity);
+            sizes = Arrays.copyOf(sizes, capacity);
         }
         positions[count] = position;
         sizes[count] = sizeBytes;
         count++;
     }
 
-    /** An entry of these is somewhere else from now on; returns where it was. */
-    Place move(long index, long position) {
+    /** Updates the position of a relocated entry and returns its previous location. */
+    RecordLocation move(long index, long position) {
         int at = (int) (index - first);
-        Place before = new Place(positions[at], sizes[at]);
+        RecordLocation before = new RecordLocation(positions[at], sizes[at]);
         positions[at] = position;
         return before;
     }
 
     /**
-     * Says where an entry is.
+     * Sets the location of an entry.
      *
-     * @return false: it is none of these
+     * @return false if the index is out of range
      */
     boolean locate(long index, long position, int sizeBytes) {
         if (!contains(index)) {
@@ -98,7 +100,7 @@ final class OffsetIndex {
         return true;
     }
 
-    /** A copy of those from {@code from} on and below {@code to}. */
+    /** Returns a copy of the range from {@code from} (inclusive) to {@code to} (exclusive). */
     OffsetIndex between(long from, long to) {
         int start = (int) (from - first);
         int stop = (int) (to - first);

@@ -6,61 +6,65 @@ import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The head of a record in a file of the {@link SegmentedLog}. Numbers are big-endian.
+ * The header of a record in a {@link SegmentedLog} file. Numbers are big-endian.
  *
  * <pre>
  *  0          4             8      12              16          24          32          40
  * +----------+-------------+------+---------------+-----------+-----------+-----------+---------+
- * | head's   | payload's   | kind | payload bytes | synced to | region id | log index | payload |
+ * | header   | payload     | kind | payload bytes | synced to | region id | log index | payload |
  * | CRC32C   | CRC32C u32  | u32  | u32           | u64       | u64       | u64       |         |
  * | u32      |             |      |               |           |           |           |         |
  * +----------+-------------+------+---------------+-----------+-----------+-----------+---------+
  * </pre>
  *
- * <p>Zeros fill it up to a multiple of 8 bytes, so that the next one can be looked for behind one
- * that is damaged. The head's checksum is that of the bytes from 4 to 40, combined with the
- * record's position: what a file held before it was used again never passes for new.
+ * <p>Records are padded with zeros to a multiple of 8 bytes, so recovery can search for the next
+ * record after a corrupt one. The header checksum covers bytes 4 to 40 and is masked with the
+ * record's position, so stale records in a recycled file are invalid.
  *
- * @param payloadBytes length of the payload
- * @param syncedTo up to which offset the file was known to be durable when this was written: a
- *     record before it that does not check out is damaged, not torn
- * @param region 0 if the record is about the file, unless {@link Kind} says more
- * @param index what {@link Kind} says
+ * @param payloadBytes the length of the payload
+ * @param syncedTo the offset up to which the file was durable when this record was written; an
+ *     invalid record below that offset is corrupt, not torn
+ * @param region the region ID; 0 for a record about the file, unless {@link Kind} specifies
+ *     otherwise
+ * @param index a value whose meaning depends on the {@link Kind}
  */
 record RecordHeader(Kind kind, int payloadBytes, long syncedTo, long region, long index) {
-    static final int HEAD_BYTES = 40;
+    static final int HEADER_BYTES = 40;
     static final int ALIGNMENT = 8;
 
     private static final int PAYLOAD_CHECKSUM_AT = 4;
     private static final int KIND_AT = 8;
 
-    /** Odd, so that positions which differ only in the file's number have different masks. */
-    private static final long SPREAD = 0x9e3779b97f4a7c15L;
+    /** An odd multiplier, so that equal offsets in different segments have different masks. */
+    private static final long MASK_MULTIPLIER = 0x9e3779b97f4a7c15L;
 
     enum Kind {
         /**
-         * First in each file; index: where the records of the file before it end; region: how many
-         * {@link #STATE} follow.
+         * The first record of a segment. The index field is the end offset of the previous segment;
+         * the region field is the number of {@link #STATE} records that follow.
          */
         START(1),
-        /** Behind {@link #START}, of each region that has a log; index: its first entry's. */
+        /**
+         * The state of one region's log, written after {@link #START}. The index field is the first
+         * index.
+         */
         STATE(2),
-        /** An entry, appended. */
+        /** An appended entry. */
         ENTRY(3),
-        /** The same, of one that changes the group's members. */
+        /** An appended configuration change entry. */
         CONFIGURATION(4),
-        /** An entry once more, so that the file it was in can go. */
+        /** An entry relocated from an old segment so that the old segment can be retired. */
         MOVED_ENTRY(5),
         MOVED_CONFIGURATION(6),
-        /** Entries below the index are cut off. */
-        PREFIX_CUT(7),
-        /** Entries above the index are cut off. */
-        SUFFIX_CUT(8),
-        /** All entries are gone, the next one has the index. */
+        /** Removes the entries below the index. */
+        TRUNCATE_PREFIX(7),
+        /** Removes the entries above the index. */
+        TRUNCATE_SUFFIX(8),
+        /** Removes all entries. The index field is the index of the next entry. */
         RESET(9),
-        /** All is durable up to here. The next record takes its place. */
+        /** Marks all preceding records as durable. The next record overwrites this marker. */
         SYNCED(10),
-        /** Term and vote of the region's replica, see {@link HardState}. */
+        /** The term and vote of the region's replica; see {@link HardState}. */
         HARD_STATE(11);
 
         private static final Kind[] BY_CODE = new Kind[values().length + 1];
@@ -86,7 +90,10 @@ record RecordHeader(Kind kind, int payloadBytes, long syncedTo, long region, lon
         }
     }
 
-    /** Where a record is, in all files ever: their numbers are never used again. */
+    /**
+     * Combines a segment number and an offset into a position. Positions are unique because segment
+     * numbers are never reused.
+     */
     static long position(int segment, int offset) {
         return (long) segment << Integer.SIZE | offset;
     }
@@ -99,16 +106,18 @@ record RecordHeader(Kind kind, int payloadBytes, long syncedTo, long region, lon
         return (int) position;
     }
 
-    /** What a record with such a payload takes. */
+    /** Returns the size of a record with the given payload length, including header and padding. */
     static int sizeBytes(int payloadBytes) {
-        return (HEAD_BYTES + payloadBytes + ALIGNMENT - 1) & -ALIGNMENT;
+        return (HEADER_BYTES + payloadBytes + ALIGNMENT - 1) & -ALIGNMENT;
     }
 
     int sizeBytes() {
         return sizeBytes(payloadBytes);
     }
 
-    /** Writes the head for a payload into {@code out}, which is as long as that. */
+    /**
+     * Writes the header for {@code payload} into {@code out}, which must have the size of a header.
+     */
     void encode(long position, byte[] payload, ByteBuffer out, CRC32C crc) {
         crc.reset();
         crc.update(payload);
@@ -125,13 +134,16 @@ record RecordHeader(Kind kind, int payloadBytes, long syncedTo, long region, lon
         crc.update(
                 out.array(),
                 out.arrayOffset() + PAYLOAD_CHECKSUM_AT,
-                HEAD_BYTES - PAYLOAD_CHECKSUM_AT);
+                HEADER_BYTES - PAYLOAD_CHECKSUM_AT);
         out.putInt(0, masked(crc, position));
     }
 
-    /** The head at {@code at}, where the file's {@code position} is; null: there is none. */
+    /**
+     * Decodes the header at buffer offset {@code at}, which corresponds to the log position {@code
+     * position}. Returns null if there is no valid header.
+     */
     static @Nullable RecordHeader decode(ByteBuffer in, int at, long position) {
-        if (in.limit() - at < HEAD_BYTES) {
+        if (in.limit() - at < HEADER_BYTES) {
             return null;
         }
         int code = in.getInt(at + KIND_AT);
@@ -148,29 +160,31 @@ record RecordHeader(Kind kind, int payloadBytes, long syncedTo, long region, lon
                 in.getLong(at + 32));
     }
 
-    /** Whether the payload behind the head at {@code at} is what was written. */
-    boolean isWhole(ByteBuffer in, int at) {
-        if (payloadBytes < 0 || payloadBytes > in.limit() - at - HEAD_BYTES) {
+    /**
+     * Returns whether the payload of the record at {@code at} is complete and matches its checksum.
+     */
+    boolean isPayloadIntact(ByteBuffer in, int at) {
+        if (payloadBytes < 0 || payloadBytes > in.limit() - at - HEADER_BYTES) {
             return false;
         }
         CRC32C crc = new CRC32C();
-        crc.update(in.slice(at + HEAD_BYTES, payloadBytes));
+        crc.update(in.slice(at + HEADER_BYTES, payloadBytes));
         return in.getInt(at + PAYLOAD_CHECKSUM_AT) == (int) crc.getValue();
     }
 
     byte[] payload(ByteBuffer in, int at) {
         byte[] payload = new byte[payloadBytes];
-        in.get(at + HEAD_BYTES, payload);
+        in.get(at + HEADER_BYTES, payload);
         return payload;
     }
 
     private static int checksum(ByteBuffer in, int at, long position) {
         CRC32C crc = new CRC32C();
-        crc.update(in.slice(at + PAYLOAD_CHECKSUM_AT, HEAD_BYTES - PAYLOAD_CHECKSUM_AT));
+        crc.update(in.slice(at + PAYLOAD_CHECKSUM_AT, HEADER_BYTES - PAYLOAD_CHECKSUM_AT));
         return masked(crc, position);
     }
 
     private static int masked(CRC32C crc, long position) {
-        return (int) crc.getValue() ^ Long.hashCode(position * SPREAD);
+        return (int) crc.getValue() ^ Long.hashCode(position * MASK_MULTIPLIER);
     }
 }

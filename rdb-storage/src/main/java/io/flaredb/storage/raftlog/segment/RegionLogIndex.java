@@ -2,7 +2,7 @@ package io.flaredb.storage.raftlog.segment;
 
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.raftlog.HardState;
-import io.flaredb.storage.raftlog.segment.OffsetIndex.Place;
+import io.flaredb.storage.raftlog.segment.OffsetIndex.RecordLocation;
 import io.flaredb.storage.raftlog.segment.OffsetIndex.Visitor;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -10,10 +10,11 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the records of the {@link SegmentedLog} have come to for one region so far: where the
- * entries of its log are, those too that were cut off last; and term and vote.
+ * The in-memory state of one region's log in a {@link SegmentedLog}: the locations of its entries,
+ * and its term and vote. The entries removed by the latest prefix truncation are retained and
+ * remain readable.
  *
- * <p>Thread-safe. Changed by who holds the log's lock, in the order of the records.
+ * <p>Thread-safe. Changes are made under the log's lock, in record order.
  */
 final class RegionLogIndex {
     private static final int INDEXES_BYTES = 3 * Long.BYTES;
@@ -21,10 +22,10 @@ final class RegionLogIndex {
     private final RegionId region;
 
     // Guarded by this.
-    private OffsetIndex cutOff = new OffsetIndex(1);
+    private OffsetIndex retained = new OffsetIndex(1);
     private OffsetIndex live = new OffsetIndex(1);
     private List<Long> configurations = List.of();
-    private volatile HardState hardState = HardState.NONE; // read for each get
+    private volatile HardState hardState = HardState.NONE; // read on every get
 
     RegionLogIndex(RegionId region) {
         this.region = region;
@@ -42,7 +43,7 @@ final class RegionLogIndex {
         return live.end() - 1;
     }
 
-    /** Indexes of the entries that change the group's members, ascending. */
+    /** Returns the indexes of the configuration change entries in ascending order. */
     synchronized List<Long> configurations() {
         return configurations;
     }
@@ -55,91 +56,100 @@ final class RegionLogIndex {
         hardState = next;
     }
 
-    /** Null: the log does not reach there. */
-    synchronized @Nullable Place find(long index) {
-        Place place = live.find(index);
-        return place != null ? place : cutOff.find(index);
+    /** Returns the location of a live or retained entry, or null if there is none. */
+    synchronized @Nullable RecordLocation find(long index) {
+        RecordLocation location = live.find(index);
+        return location != null ? location : retained.find(index);
     }
 
     synchronized void append(long position, int sizeBytes, boolean configuration) {
         if (configuration) {
-            mark(live.end());
+            addConfiguration(live.end());
         }
         live.add(position, sizeBytes);
     }
 
-    /** An entry of the log is somewhere else from now on; returns where it was. */
-    synchronized Place move(long index, long position) {
-        return (live.contains(index) ? live : cutOff).move(index, position);
-    }
-
-    /** Says where an entry is of which only {@link #restore} has told. */
-    synchronized boolean locate(long index, long position, int sizeBytes, boolean configuration) {
-        if (live.locate(index, position, sizeBytes)) {
-            if (configuration && !configurations.contains(index)) {
-                mark(index);
-            }
-            return true;
-        }
-        return cutOff.locate(index, position, sizeBytes);
-    }
-
-    private void mark(long index) {
-        List<Long> marks = new ArrayList<>(configurations);
-        marks.add(index);
-        marks.sort(Long::compareUnsigned);
-        configurations = List.copyOf(marks);
-    }
-
-    /** Whether there are entries that were cut off and can be read still. */
-    synchronized boolean hasCutOff() {
-        return cutOff.first() != cutOff.end();
-    }
-
-    /** Drops the entries below an index, the first at least; returns what is forgotten. */
-    synchronized OffsetIndex cutPrefix(long firstKept) {
-        OffsetIndex forgotten = cutOff;
-        if (Long.compareUnsigned(firstKept, live.end()) < 0) {
-            cutOff = live.between(live.first(), firstKept);
-            live = live.between(firstKept, live.end());
-        } else {
-            cutOff = live;
-            live = new OffsetIndex(firstKept);
-        }
-        keepMarks(live.first(), live.end());
-        return forgotten;
+    /** Updates the position of a relocated entry and returns its previous location. */
+    synchronized RecordLocation move(long index, long position) {
+        return (live.contains(index) ? live : retained).move(index, position);
     }
 
     /**
-     * Drops the entries above {@code lastKept}, which is no lower than the one before the first.
+     * Sets the location of an entry known only from {@link #restore}. Returns false if the index is
+     * out of range.
      */
-    synchronized OffsetIndex cutSuffix(long lastKept) {
-        OffsetIndex forgotten = live.between(lastKept + 1, live.end());
-        live = live.between(live.first(), lastKept + 1);
-        keepMarks(live.first(), live.end());
-        return forgotten;
+    synchronized boolean locate(long index, long position, int sizeBytes, boolean configuration) {
+        if (live.locate(index, position, sizeBytes)) {
+            if (configuration && !configurations.contains(index)) {
+                addConfiguration(index);
+            }
+            return true;
+        }
+        return retained.locate(index, position, sizeBytes);
     }
 
-    /** Drops all entries. */
+    private void addConfiguration(long index) {
+        List<Long> indexes = new ArrayList<>(configurations);
+        indexes.add(index);
+        indexes.sort(Long::compareUnsigned);
+        configurations = List.copyOf(indexes);
+    }
+
+    /** Returns whether any truncated entries are still readable. */
+    synchronized boolean hasRetainedEntries() {
+        return retained.first() != retained.end();
+    }
+
+    /**
+     * Removes the entries below {@code firstKept}, which must be above the first index, and retains
+     * them. Returns the previously retained entries, which are now discarded.
+     */
+    synchronized OffsetIndex truncatePrefix(long firstKept) {
+        OffsetIndex discarded = retained;
+        if (Long.compareUnsigned(firstKept, live.end()) < 0) {
+            retained = live.between(live.first(), firstKept);
+            live = live.between(firstKept, live.end());
+        } else {
+            retained = live;
+            live = new OffsetIndex(firstKept);
+        }
+        retainConfigurations(live.first(), live.end());
+        return discarded;
+    }
+
+    /**
+     * Removes and returns the entries above {@code lastKept}, which must be at least the first
+     * index minus one.
+     */
+    synchronized OffsetIndex truncateSuffix(long lastKept) {
+        OffsetIndex discarded = live.between(lastKept + 1, live.end());
+        live = live.between(live.first(), lastKept + 1);
+        retainConfigurations(live.first(), live.end());
+        return discarded;
+    }
+
+    /** Removes and returns all entries, including the retained ones. */
     synchronized List<OffsetIndex> reset(long next) {
-        List<OffsetIndex> forgotten = List.of(cutOff, live);
-        cutOff = new OffsetIndex(next);
+        List<OffsetIndex> discarded = List.of(retained, live);
+        retained = new OffsetIndex(next);
         live = new OffsetIndex(next);
         configurations = List.of();
-        return forgotten;
+        return discarded;
     }
 
-    private void keepMarks(long from, long to) {
+    private void retainConfigurations(long from, long to) {
         configurations =
                 configurations.stream()
                         .filter(index -> Long.compareUnsigned(index - from, to - from) < 0)
                         .toList();
     }
 
-    /** Indexes of the entries in a segment: the first ones, of about {@code mostBytes}. */
-    synchronized List<Long> indexesIn(int segment, long mostBytes) {
+    /**
+     * Returns the indexes of the first entries stored in a segment, up to about {@code maxBytes}.
+     */
+    synchronized List<Long> indexesIn(int segment, long maxBytes) {
         List<Long> indexes = new ArrayList<>();
-        long[] left = {mostBytes};
+        long[] left = {maxBytes};
         forEach((index, position, sizeBytes) -> {
             if (RecordHeader.segment(position) == segment && left[0] > 0) {
                 indexes.add(index);
@@ -150,42 +160,42 @@ final class RegionLogIndex {
     }
 
     synchronized void forEach(Visitor visitor) {
-        cutOff.forEach(visitor);
+        retained.forEach(visitor);
         live.forEach(visitor);
     }
 
     /**
-     * What {@link RecordHeader.Kind#STATE} says beside the first index.
+     * Encodes the payload of a {@link RecordHeader.Kind#STATE} record. End indexes are exclusive.
      *
      * <pre>
-     *  0                     8                     16            24
-     * +---------------------+---------------------+-------------+------------+
-     * | first that was cut  | behind the last one | behind the  | hard state |
-     * | off and can be read | of these u64        | last u64    |            |
-     * +---------------------+---------------------+-------------+------------+
+     *  0                8              16         24
+     * +----------------+--------------+----------+------------+
+     * | first retained | retained end | live end | hard state |
+     * | u64            | u64          | u64      |            |
+     * +----------------+--------------+----------+------------+
      * </pre>
      */
     synchronized byte[] state() {
         byte[] termAndVote = hardState.encode();
         return ByteBuffer.allocate(INDEXES_BYTES + termAndVote.length)
-                .putLong(cutOff.first())
-                .putLong(cutOff.end())
+                .putLong(retained.first())
+                .putLong(retained.end())
                 .putLong(live.end())
                 .put(termAndVote)
                 .array();
     }
 
-    /** Takes over what {@link #state} has said; where the entries are, later records say. */
+    /** Restores the state encoded by {@link #state}. Later records supply the entry locations. */
     synchronized void restore(long firstIndex, byte[] state) {
         ByteBuffer in = ByteBuffer.wrap(state);
         long from = in.getLong();
-        cutOff = OffsetIndex.unknown(from, (int) (in.getLong() - from));
+        retained = OffsetIndex.unknown(from, (int) (in.getLong() - from));
         live = OffsetIndex.unknown(firstIndex, (int) (in.getLong() - firstIndex));
         hardState = HardState.decode(in);
     }
 
-    /** Whether it is as that of a region that never had one. */
+    /** Returns whether the state equals that of a region that never had a log. */
     synchronized boolean isEmpty() {
-        return live.end() == 1 && !hasCutOff() && hardState.equals(HardState.NONE);
+        return live.end() == 1 && !hasRetainedEntries() && hardState.equals(HardState.NONE);
     }
 }

@@ -13,67 +13,70 @@ import java.util.List;
 import java.util.Locale;
 
 /**
- * The files of the {@link SegmentedLog}: {@code 0000000017.log} is segment 17, {@code
- * 0000000009.spare} one that was no longer needed. Spare files are used again, so that a log that
- * keeps its length needs no new blocks.
+ * Manages the files of a {@link SegmentedLog}. {@code 0000000017.log} is segment 17, and {@code
+ * 0000000009.spare} is a retired segment. Retired files are recycled, so a log of constant size
+ * allocates no new blocks.
  *
- * <p>A file has its new name durably before it is written to, so whatever names a crash brings
- * back, what is in a file fits its name. Belongs to who holds the log's lock.
+ * <p>A rename is made durable before the file is written, so a file's content matches its name
+ * after any crash. Callers must hold the log's lock.
  */
 final class SegmentDirectory {
-    private static final String IN_USE = ".log";
-    private static final String SPARE = ".spare";
-    private static final int MOST_SPARES = 4;
+    private static final String ACTIVE_SUFFIX = ".log";
+    private static final String RETIRED_SUFFIX = ".spare";
+    private static final int MAX_RECYCLED_FILES = 4;
 
     private final Path path;
     private final int segmentBytes;
-    private final Deque<Path> spares = new ArrayDeque<>();
+    private final Deque<Path> recycled = new ArrayDeque<>();
 
     /**
-     * @param segmentBytes what a file is long; one that is shorter is not kept
+     * Opens the directory and collects its recyclable files.
+     *
+     * @param segmentBytes the segment size; files of another size are not recycled
      */
     SegmentDirectory(Path path, int segmentBytes) throws IOException {
         this.path = path;
         this.segmentBytes = segmentBytes;
-        for (Path spare : files(path, "*" + SPARE)) {
-            keepOrDelete(spare);
+        for (Path retired : files(path, "*" + RETIRED_SUFFIX)) {
+            recycleOrDelete(retired);
         }
     }
 
-    /** Makes the folder, or deletes what is in it. */
-    static void empty(Path path) throws IOException {
+    /** Creates the directory, or deletes all files in it. */
+    static void createOrClear(Path path) throws IOException {
         Files.createDirectories(path);
         for (Path file : files(path, "*")) {
             Files.delete(file);
         }
     }
 
-    /** Numbers of the segments there are, ascending. */
+    /** Returns the numbers of the existing segments in ascending order. */
     List<Integer> numbers() throws IOException {
         List<Integer> numbers = new ArrayList<>();
-        for (Path file : files(path, "*" + IN_USE)) {
+        for (Path file : files(path, "*" + ACTIVE_SUFFIX)) {
             String name = file.getFileName().toString();
-            numbers.add(Integer.parseInt(name.substring(0, name.length() - IN_USE.length())));
+            numbers.add(
+                    Integer.parseInt(name.substring(0, name.length() - ACTIVE_SUFFIX.length())));
         }
         numbers.sort(null);
         return numbers;
     }
 
     Path file(int number) {
-        return file(number, IN_USE);
+        return file(number, ACTIVE_SUFFIX);
     }
 
-    /** The same name whatever digits the program's language has. */
-    private Path file(int number, String kind) {
-        return path.resolve(String.format(Locale.ROOT, "%010d", number) + kind);
+    /** Returns the path of a file. The name does not depend on the default locale. */
+    private Path file(int number, String suffix) {
+        return path.resolve(String.format(Locale.ROOT, "%010d", number) + suffix);
     }
 
-    /** A file for a new segment. What is in it is not to be heeded. */
-    LogSegment begin(int number) throws IOException {
+    /** Creates a segment, recycling a retired file if possible. The file may contain stale data. */
+    LogSegment create(int number) throws IOException {
         Path file = file(number);
-        Path spare = spares.poll();
-        if (spare != null) {
-            Files.move(spare, file, StandardCopyOption.ATOMIC_MOVE);
+        Path retired = recycled.poll();
+        if (retired != null) {
+            Files.move(retired, file, StandardCopyOption.ATOMIC_MOVE);
         }
         UninterruptibleFile opened = UninterruptibleFile.open(file);
         sync(path);
@@ -81,9 +84,9 @@ final class SegmentDirectory {
     }
 
     /**
-     * A segment that is there.
+     * Opens an existing segment.
      *
-     * @param end where its records end
+     * @param end the offset after its last record
      */
     LogSegment open(int number, int end) throws IOException {
         Path file = file(number);
@@ -91,15 +94,15 @@ final class SegmentDirectory {
                 number, UninterruptibleFile.open(file), segmentBytes, Files.size(file), end);
     }
 
-    /** Takes back the file of a segment that nobody needs. */
+    /** Closes a segment that has no live entries and recycles or deletes its file. */
     void retire(LogSegment segment) throws IOException {
         segment.file().close();
-        Path spare = file(segment.number(), SPARE);
-        Files.move(file(segment.number()), spare, StandardCopyOption.ATOMIC_MOVE);
-        keepOrDelete(spare);
+        Path retired = file(segment.number(), RETIRED_SUFFIX);
+        Files.move(file(segment.number()), retired, StandardCopyOption.ATOMIC_MOVE);
+        recycleOrDelete(retired);
     }
 
-    /** Whether a write can only have failed since there is no space. */
+    /** Returns whether the disk is so full that a write failure is attributed to lack of space. */
     boolean isFull() {
         return path.toFile().getUsableSpace() < LogSegment.STEP_BYTES;
     }
@@ -108,11 +111,11 @@ final class SegmentDirectory {
         return path;
     }
 
-    private void keepOrDelete(Path spare) throws IOException {
-        if (spares.size() < MOST_SPARES && Files.size(spare) == segmentBytes) {
-            spares.add(spare);
+    private void recycleOrDelete(Path retired) throws IOException {
+        if (recycled.size() < MAX_RECYCLED_FILES && Files.size(retired) == segmentBytes) {
+            recycled.add(retired);
         } else {
-            Files.delete(spare);
+            Files.delete(retired);
         }
     }
 
@@ -124,9 +127,9 @@ final class SegmentDirectory {
         return files;
     }
 
-    /** Makes names in a folder durable. */
-    static void sync(Path folder) throws IOException {
-        try (UninterruptibleFile names = UninterruptibleFile.openReadOnly(folder)) {
+    /** Makes the entries of a directory durable. */
+    static void sync(Path directory) throws IOException {
+        try (UninterruptibleFile names = UninterruptibleFile.openReadOnly(directory)) {
             names.sync();
         }
     }

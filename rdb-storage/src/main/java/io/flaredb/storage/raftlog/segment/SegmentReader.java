@@ -10,7 +10,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 
-/** A whole file of the {@link SegmentedLog} in memory, outside the heap. For one thread. */
+/**
+ * Reads records from an off-heap copy of one {@link SegmentedLog} file. Confined to the thread that
+ * created it.
+ */
 final class SegmentReader implements AutoCloseable {
     private final int number;
     private final Path file;
@@ -21,12 +24,12 @@ final class SegmentReader implements AutoCloseable {
         this(number, file, Integer.MAX_VALUE);
     }
 
-    /** The first {@code mostBytes} of it. */
-    SegmentReader(int number, Path file, int mostBytes) throws IOException {
+    /** Loads at most the first {@code maxBytes} of the file. */
+    SegmentReader(int number, Path file, int maxBytes) throws IOException {
         this.number = number;
         this.file = file;
         try (UninterruptibleFile from = UninterruptibleFile.openReadOnly(file)) {
-            this.bytes = arena.allocate(Math.min(Files.size(file), mostBytes)).asByteBuffer();
+            this.bytes = arena.allocate(Math.min(Files.size(file), maxBytes)).asByteBuffer();
             from.read(bytes, 0);
             bytes.flip();
         } catch (IOException | RuntimeException | Error e) {
@@ -39,13 +42,13 @@ final class SegmentReader implements AutoCloseable {
         return RecordHeader.position(number, at);
     }
 
-    /** The record at {@code at}; null: there is none that is whole. */
+    /** Returns the record at offset {@code at}, or null if there is no intact record. */
     @Nullable RecordHeader record(int at) {
         RecordHeader record = RecordHeader.decode(bytes, at, position(at));
-        return record == null || !record.isWhole(bytes, at) ? null : record;
+        return record == null || !record.isPayloadIntact(bytes, at) ? null : record;
     }
 
-    /** A view; not to be used once this is closed. */
+    /** Returns a view of the bytes below {@code end}. The view is invalid after {@link #close}. */
     ByteBuffer upTo(int end) {
         return bytes.slice(0, end);
     }
@@ -55,19 +58,22 @@ final class SegmentReader implements AutoCloseable {
     }
 
     /**
-     * The bytes of an entry that is at {@code at}.
+     * Returns the payload of the entry at offset {@code at}.
      *
-     * @throws DataCorruptionException if it is not
+     * @throws DataCorruptionException if the record is corrupt or holds a different entry
      */
     byte[] entry(RegionId region, long index, int at) {
         RecordHeader record = record(at);
         if (record == null || record.region() != region.value() || record.index() != index) {
-            throw damagedAt(at);
+            throw corruptionAt(at);
         }
         return payload(record, at);
     }
 
-    /** Whether a record, there or behind, tells that there was a durable one. */
+    /**
+     * Returns whether a record at or after {@code at} shows that the file was durable beyond that
+     * offset.
+     */
     boolean wasSyncedBeyond(int at) {
         for (int i = at; i < bytes.limit(); i += RecordHeader.ALIGNMENT) {
             RecordHeader record = RecordHeader.decode(bytes, i, position(i));
@@ -78,7 +84,7 @@ final class SegmentReader implements AutoCloseable {
         return false;
     }
 
-    /** Behind the last byte that is not 0. */
+    /** Returns the offset after the last non-zero byte. */
     int endOfData() {
         int end = bytes.limit();
         while (end >= Long.BYTES && bytes.getLong(end - Long.BYTES) == 0) {
@@ -94,7 +100,7 @@ final class SegmentReader implements AutoCloseable {
         return bytes.limit();
     }
 
-    DataCorruptionException damagedAt(int at) {
+    DataCorruptionException corruptionAt(int at) {
         return new DataCorruptionException(file + " is corrupt at " + at, null);
     }
 

@@ -31,7 +31,7 @@ record SegmentRegionLog(SegmentedLog log, RegionLogIndex index) implements Regio
 
     @Override
     public boolean hasRetainedEntries() {
-        return index.hasCutOff();
+        return index.hasRetainedEntries();
     }
 
     @Override
@@ -46,12 +46,12 @@ record SegmentRegionLog(SegmentedLog log, RegionLogIndex index) implements Regio
 
     @Override
     public void truncatePrefix(long firstKept) throws DiskWriteException {
-        log.cutPrefix(index, firstKept);
+        log.truncatePrefix(index, firstKept);
     }
 
     @Override
     public void truncateSuffix(long lastKept) throws DiskWriteException {
-        log.cutSuffix(index, lastKept);
+        log.truncateSuffix(index, lastKept);
     }
 
     @Override

@@ -4,21 +4,18 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.zip.CRC32C;
 
-/**
- * Writes records behind those of a segment, as many as fit into a buffer at once. Belongs to who
- * holds the log's lock.
- */
+/** Appends records to a segment through a write buffer. Callers must hold the log's lock. */
 final class SegmentWriter {
     private static final int BUFFER_BYTES = 256 * 1024;
 
-    /** What file systems write at once, or a multiple of it. */
+    /** The file system block size, or a multiple of it. */
     private static final int BLOCK_BYTES = 4 * 1024;
 
-    private static final byte[] NOTHING = {};
+    private static final byte[] EMPTY_PAYLOAD = {};
     private static final byte[] ZEROS = new byte[BLOCK_BYTES];
 
     private final ByteBuffer buffer = ByteBuffer.allocateDirect(BUFFER_BYTES + BLOCK_BYTES);
-    private final ByteBuffer head = ByteBuffer.allocate(RecordHeader.HEAD_BYTES);
+    private final ByteBuffer header = ByteBuffer.allocate(RecordHeader.HEADER_BYTES);
     private final CRC32C crc = new CRC32C();
     private LogSegment segment;
     private int writtenTo;
@@ -27,27 +24,27 @@ final class SegmentWriter {
         this.segment = segment;
     }
 
-    /** The next record goes behind the last one of {@code next}. */
+    /** Starts a write at the end of {@code next}. */
     void begin(LogSegment next) {
         segment = next;
         writtenTo = next.end();
-        empty();
+        clearBuffer();
     }
 
-    private void empty() {
+    private void clearBuffer() {
         buffer.clear().limit(BUFFER_BYTES);
     }
 
     void add(RecordHeader.Kind kind, long region, long index) throws IOException {
-        add(kind, region, index, NOTHING);
+        add(kind, region, index, EMPTY_PAYLOAD);
     }
 
-    /** Returns the record's position. */
+    /** Adds a record and returns its position. */
     long add(RecordHeader.Kind kind, long region, long index, byte[] payload) throws IOException {
         long position = RecordHeader.position(segment.number(), writtenTo + buffer.position());
         new RecordHeader(kind, payload.length, segment.syncedTo(), region, index)
-                .encode(position, payload, head, crc);
-        put(head.array());
+                .encode(position, payload, header, crc);
+        put(header.array());
         put(payload);
         while (buffer.position() % RecordHeader.ALIGNMENT != 0) {
             buffer.put((byte) 0);
@@ -61,43 +58,43 @@ final class SegmentWriter {
             if (!buffer.hasRemaining()) {
                 write();
             }
-            int fitting = Math.min(buffer.remaining(), bytes.length - done);
-            buffer.put(bytes, done, fitting);
-            done += fitting;
+            int length = Math.min(buffer.remaining(), bytes.length - done);
+            buffer.put(bytes, done, length);
+            done += length;
         }
     }
 
-    /** Returns when all records are written. Only now do they belong to the segment. */
+    /** Writes the buffered records and advances the end of the segment past them. */
     void end() throws IOException {
         write();
         segment.moveEnd(writtenTo);
     }
 
-    /** Notes behind the last record that all is durable up to there. */
+    /** Writes a SYNCED marker after the last record without advancing the end of the segment. */
     void markSynced(LogSegment synced) throws IOException {
         begin(synced);
         add(RecordHeader.Kind.SYNCED, 0, 0);
-        endBlock();
+        padBlock();
         buffer.flip();
-        synced.file().write(buffer, writtenTo); // there is room for it
+        synced.file().write(buffer, writtenTo); // the space is preallocated
     }
 
     private void write() throws IOException {
         int next = Math.addExact(writtenTo, buffer.position());
-        segment.makeRoom(next);
-        endBlock();
+        segment.preallocate(next);
+        padBlock();
         buffer.flip();
         segment.file().write(buffer, writtenTo);
         writtenTo = next;
-        empty();
+        clearBuffer();
     }
 
     /**
-     * Adds zeros up to the end of a block that is begun here. What the file has there is of no use;
-     * but of a block that is written in part the system reads the rest first, unless it has it in
-     * memory, and the disk would be waited for twice.
+     * Pads the buffer with zeros to the end of the last block, if this write starts that block. A
+     * partial write of an uncached block makes the kernel read the block first, which would add a
+     * second disk wait.
      */
-    private void endBlock() {
+    private void padBlock() {
         int end = writtenTo + buffer.position();
         int lastBlock = end & -BLOCK_BYTES;
         if (lastBlock >= writtenTo && lastBlock < end) {

@@ -11,7 +11,7 @@ import io.flaredb.storage.raftlog.HardState;
 import io.flaredb.storage.raftlog.RaftLog;
 import io.flaredb.storage.raftlog.RaftLogStore;
 import io.flaredb.storage.raftlog.RegionLog;
-import io.flaredb.storage.raftlog.segment.OffsetIndex.Place;
+import io.flaredb.storage.raftlog.segment.OffsetIndex.RecordLocation;
 import io.flaredb.storage.raftlog.segment.RecordHeader.Kind;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -27,80 +27,82 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The entries of all regions' logs, and their replicas' terms and votes, in files that they share:
- * one write for what a region appends, and one sync for all who wait. RocksDB's own log grows, so
- * that each of its syncs must make the file's length durable too; these files are overwritten. And
- * RocksDB stops writes while it cannot keep up, which must not keep anyone from voting.
+ * Stores the Raft log entries, terms and votes of all regions in shared segment files. An append
+ * normally takes one write, and concurrent appends share one sync (group commit).
+ *
+ * <p>This design has two advantages over storing the log in RocksDB. The RocksDB WAL grows, so each
+ * sync must also persist the file size, whereas segments are preallocated and overwritten. In
+ * addition, a RocksDB write stall cannot block a vote.
  *
  * <pre>
- * 0000000016.log  START  STATE of region 1, 2...  ENTRY  ENTRY  PREFIX_CUT  ENTRY...
+ * 0000000016.log  START  STATE of region 1, 2...  ENTRY  ENTRY  TRUNCATE_PREFIX  ENTRY...
  * 0000000017.log  START  STATE of region 1, 2...  MOVED_ENTRY...  ENTRY  ENTRY  SYNCED  zeros
  * </pre>
  *
- * <p>Records are never changed. A region's log is what they come to, one after the other, see
- * {@link RegionLogIndex}; what it came to is repeated at the beginning of each file ({@link
- * Kind#STATE}), so that the oldest can go once nobody needs an entry of it. One that a region at
- * rest still needs is written again where the log goes on ({@link Kind#MOVED_ENTRY}): so the files
- * hold about twice what is needed, up to five times where most of it rests.
+ * <p>Records are immutable. Replaying them in order yields each region's {@link RegionLogIndex}.
+ * Every segment starts with a checkpoint of all regions ({@link Kind#STATE}), so the oldest segment
+ * can be retired once it has no live entries. Live entries of idle regions are relocated to the
+ * newest segment ({@link Kind#MOVED_ENTRY}). Space amplification is about 2, and up to 5 if most
+ * entries belong to idle regions.
  *
- * <p>Thread-safe. Changes are durable when the method returns. One that fails may have had an
- * effect, and all later ones fail until the log is opened anew.
+ * <p>Thread-safe. A change is durable when its method returns. A failed change may have taken
+ * effect, and all later changes fail until the log is reopened.
  */
 public final class SegmentedLog implements RaftLogStore {
     private static final Logger LOG = LoggerFactory.getLogger(SegmentedLog.class);
 
-    /** Where it is in a data folder. */
+    /** The name of the log's subdirectory in the data directory. */
     public static final String DIRECTORY = "raft-log";
 
-    /** What its files are long in a store. */
+    /** The segment size that a store uses, in bytes. */
     public static final int SEGMENT_BYTES = 16 << 20;
 
-    /** Files that are read at a time to move entries out of them: nobody can write meanwhile. */
-    private static final int MOST_READ = 4;
+    /** The maximum number of segments read in one relocation pass, which blocks all writes. */
+    private static final int MAX_SEGMENTS_PER_RELOCATION = 4;
 
     /** The current segment and one older segment with live entries. */
     private static final int USUAL_SEGMENTS = 2;
 
     private final int segmentBytes;
-    private final SegmentDirectory folder; // guarded by lock
+    private final SegmentDirectory directory; // guarded by lock
     private final Map<RegionId, RegionLogIndex> regions;
     private final SegmentWriter writer; // guarded by lock
     private final GroupSync<DiskWriteException> sync =
             new GroupSync<>(this::syncNewest, DiskWriteException::of);
     private final ReentrantLock lock = new ReentrantLock();
 
-    private final LogSegments segments; // changed by who holds the lock
-    private volatile boolean closed; // the same
-    private volatile long durablePosition; // changed by who syncs
+    private final LogSegments segments; // modified under lock
+    private volatile boolean closed; // modified under lock
+    private volatile long durablePosition; // modified by the syncing thread
     private @Nullable DiskWriteException failure; // guarded by lock
-    private volatile long lockedNanos; // since when, of System.nanoTime; 0: lock is free
+    private volatile long lockedNanos; // System.nanoTime() at acquisition; 0 if unlocked
 
-    private SegmentedLog(LogRecovery recovered, SegmentDirectory folder, int segmentBytes)
+    private SegmentedLog(LogRecovery recovered, SegmentDirectory directory, int segmentBytes)
             throws IOException {
         this.segmentBytes = segmentBytes;
-        this.folder = folder;
+        this.directory = directory;
         this.regions = recovered.regions();
-        this.segments = new LogSegments(folder, recovered.segments());
+        this.segments = new LogSegments(directory, recovered.segments());
         this.writer = new SegmentWriter(segments.newest());
-        segments.newest().sync(); // what a process left that was killed counts from now on
+        segments.newest().sync(); // persist records that a killed process left unsynced
         durablePosition = position(segments.newest());
         if (!recovered.isMarkedSynced()) {
             writer.markSynced(segments.newest());
         }
-        regions.values().forEach(segments::need);
+        regions.values().forEach(segments::addLiveBytes);
     }
 
     /**
-     * Makes an empty log in a data folder, in place of what is left of one.
+     * Creates an empty log in a data directory and deletes any existing log files.
      *
-     * @throws DataDirectoryUnusableException if that is not possible
+     * @throws DataDirectoryUnusableException if the log cannot be created
      */
-    public static void create(Path dataFolder, int segmentBytes) {
-        Path path = dataFolder.resolve(DIRECTORY);
+    public static void create(Path dataDirectory, int segmentBytes) {
+        Path path = dataDirectory.resolve(DIRECTORY);
         try {
-            SegmentDirectory.empty(path);
-            SegmentDirectory.sync(dataFolder);
-            LogSegment first = new SegmentDirectory(path, segmentBytes).begin(1);
+            SegmentDirectory.createOrClear(path);
+            SegmentDirectory.sync(dataDirectory);
+            LogSegment first = new SegmentDirectory(path, segmentBytes).create(1);
             SegmentWriter writer = new SegmentWriter(first);
             writer.begin(first);
             writer.add(Kind.START, 0, 0);
@@ -112,17 +114,17 @@ public final class SegmentedLog implements RaftLogStore {
         }
     }
 
-    /** Whether a data folder has a log that anything was ever written to. */
-    public static boolean isInUse(Path dataFolder) {
-        Path path = dataFolder.resolve(DIRECTORY);
+    /** Returns whether the data directory contains a log that has ever been written to. */
+    public static boolean isInUse(Path dataDirectory) {
+        Path path = dataDirectory.resolve(DIRECTORY);
         if (!Files.isDirectory(path)) {
             return false;
         }
         try {
-            SegmentDirectory folder = new SegmentDirectory(path, SEGMENT_BYTES);
-            for (int number : folder.numbers()) {
-                try (SegmentReader bytes = new SegmentReader(number, folder.file(number))) {
-                    RecordHeader second = bytes.record(RecordHeader.HEAD_BYTES);
+            SegmentDirectory directory = new SegmentDirectory(path, SEGMENT_BYTES);
+            for (int number : directory.numbers()) {
+                try (SegmentReader bytes = new SegmentReader(number, directory.file(number))) {
+                    RecordHeader second = bytes.record(RecordHeader.HEADER_BYTES);
                     if (second != null && second.kind() != Kind.SYNCED) {
                         return true;
                     }
@@ -135,20 +137,21 @@ public final class SegmentedLog implements RaftLogStore {
     }
 
     /**
-     * Opens the log in a data folder.
+     * Opens and recovers the log in a data directory.
      *
-     * @param segmentBytes length of its files, unless more is appended at once
-     * @throws DataCorruptionException if it is damaged
+     * @param segmentBytes the segment size; a single large append can exceed it
+     * @throws DataCorruptionException if the log is missing or corrupt
      */
-    public static SegmentedLog open(Path dataFolder, int segmentBytes) {
-        Path path = dataFolder.resolve(DIRECTORY);
+    public static SegmentedLog open(Path dataDirectory, int segmentBytes) {
+        Path path = dataDirectory.resolve(DIRECTORY);
         if (!Files.isDirectory(path)) {
             throw new DataCorruptionException(
-                    "data directory " + dataFolder + " is corrupt: it has no " + DIRECTORY, null);
+                    "data directory " + dataDirectory + " is corrupt: it has no " + DIRECTORY,
+                    null);
         }
         try {
-            SegmentDirectory folder = new SegmentDirectory(path, segmentBytes);
-            return new SegmentedLog(LogRecovery.of(folder), folder, segmentBytes);
+            SegmentDirectory directory = new SegmentDirectory(path, segmentBytes);
+            return new SegmentedLog(LogRecovery.of(directory), directory, segmentBytes);
         } catch (IOException e) {
             throw DataDirectory.unusable(path, e);
         }
@@ -169,26 +172,26 @@ public final class SegmentedLog implements RaftLogStore {
         // Only writes create or delete files, and the storage engine has suspended them.
     }
 
-    /** What is known of a region's log. */
+    /** Returns the index of a region's log, creating it if necessary. */
     RegionLogIndex entries(RegionId region) {
         return regions.computeIfAbsent(region, RegionLogIndex::new);
     }
 
-    /** As {@link LogSegments#read}. */
+    /** Reads an entry; see {@link LogSegments#read}. */
     byte @Nullable [] read(RegionLogIndex log, long index) {
-        refuseIfClosed();
+        checkOpen();
         try {
             return segments.read(log, index);
         } catch (ReadFailedException e) {
-            refuseIfClosed(); // since then
+            checkOpen(); // the log may have been closed during the read
             throw e;
         }
     }
 
     /**
-     * Appends entries behind the last one.
+     * Appends entries to a region's log.
      *
-     * @param beforeSync run once they are written, before the disk is waited for
+     * @param beforeSync runs after the entries are written and before the sync is awaited
      */
     void append(RegionLogIndex log, List<RaftLog.Entry> entries, Runnable beforeSync)
             throws DiskWriteException {
@@ -211,14 +214,14 @@ public final class SegmentedLog implements RaftLogStore {
                     for (RaftLog.Entry entry : entries) {
                         int size = RecordHeader.sizeBytes(entry.bytes().length);
                         log.append(position, size, entry.configuration());
-                        segments.need(position, size);
+                        segments.addLiveBytes(position, size);
                         position += size;
                     }
                 },
                 beforeSync);
     }
 
-    /** Notes term and vote of a region's replica. */
+    /** Persists the term and vote of a region's replica. */
     void save(RegionLogIndex log, HardState state) throws DiskWriteException {
         byte[] bytes = state.encode();
         change(
@@ -230,30 +233,33 @@ public final class SegmentedLog implements RaftLogStore {
                 });
     }
 
-    /** As {@link RegionLogIndex#cutPrefix}. */
-    void cutPrefix(RegionLogIndex log, long firstKept) throws DiskWriteException {
-        cut(Kind.PREFIX_CUT, log, firstKept, () -> List.of(log.cutPrefix(firstKept)));
+    /** Persists and applies {@link RegionLogIndex#truncatePrefix}. */
+    void truncatePrefix(RegionLogIndex log, long firstKept) throws DiskWriteException {
+        truncate(
+                Kind.TRUNCATE_PREFIX, log, firstKept, () -> List.of(log.truncatePrefix(firstKept)));
     }
 
-    /** As {@link RegionLogIndex#cutSuffix}. */
-    void cutSuffix(RegionLogIndex log, long lastKept) throws DiskWriteException {
-        cut(Kind.SUFFIX_CUT, log, lastKept, () -> List.of(log.cutSuffix(lastKept)));
+    /** Persists and applies {@link RegionLogIndex#truncateSuffix}. */
+    void truncateSuffix(RegionLogIndex log, long lastKept) throws DiskWriteException {
+        truncate(Kind.TRUNCATE_SUFFIX, log, lastKept, () -> List.of(log.truncateSuffix(lastKept)));
     }
 
-    /** As {@link RegionLogIndex#reset}. */
+    /** Persists and applies {@link RegionLogIndex#reset}. */
     void reset(RegionLogIndex log, long next) throws DiskWriteException {
-        cut(Kind.RESET, log, next, () -> log.reset(next));
+        truncate(Kind.RESET, log, next, () -> log.reset(next));
     }
 
-    private void cut(Kind kind, RegionLogIndex log, long index, Supplier<List<OffsetIndex>> cut)
+    private void truncate(
+            Kind kind, RegionLogIndex log, long index, Supplier<List<OffsetIndex>> truncate)
             throws DiskWriteException {
         change(
-                RecordHeader.HEAD_BYTES,
+                RecordHeader.HEADER_BYTES,
                 () -> {
                     writer.add(kind, log.region().value(), index);
                     writer.end();
-                    for (OffsetIndex forgotten : cut.get()) {
-                        forgotten.forEach((each, position, size) -> segments.need(position, -size));
+                    for (OffsetIndex discarded : truncate.get()) {
+                        discarded.forEach(
+                                (each, position, size) -> segments.addLiveBytes(position, -size));
                     }
                 });
     }
@@ -267,14 +273,16 @@ public final class SegmentedLog implements RaftLogStore {
     }
 
     /**
-     * @param bytes of the records that it writes
+     * Writes a change, waits until it is durable, and retires obsolete segments.
+     *
+     * @param bytes the total size of the change's records
      */
     private void change(long bytes, Change change, Runnable beforeSync) throws DiskWriteException {
         int firstNeeded;
         lock.lock();
         lockedNanos = System.nanoTime();
         try {
-            refuseIfClosed();
+            checkOpen();
             if (failure != null) {
                 throw failure;
             }
@@ -283,35 +291,39 @@ public final class SegmentedLog implements RaftLogStore {
             lockedNanos = 0;
             lock.unlock();
         }
-        long covering = sync.ticket();
+        long ticket = sync.ticket();
         beforeSync.run();
-        sync.await(covering);
+        sync.await(ticket);
         if (segments.oldest().number() < firstNeeded) {
             retireBelow(firstNeeded);
         }
     }
 
-    /** Returns the number of the first segment that is needed once all is durable. */
+    /**
+     * Writes a change and returns the number of the oldest segment that is still needed once the
+     * change is durable.
+     */
     private int write(long bytes, Change change) throws DiskWriteException {
         try {
-            if (segments.newest().end() + bytes + RecordHeader.HEAD_BYTES > segmentBytes) {
+            if (segments.newest().end() + bytes + RecordHeader.HEADER_BYTES > segmentBytes) {
                 startSegment();
             }
             writer.begin(segments.newest());
             change.write();
             return segments.firstNeeded();
         } catch (IOException | RuntimeException | Error e) {
-            // Something may be written behind the end: whatever followed might make it count.
-            failure = DiskWriteException.of(e, e instanceof IOException && folder.isFull());
+            // Partial records may follow the end of the log. A later write could make them valid,
+            // so reject all further writes.
+            failure = DiskWriteException.of(e, e instanceof IOException && directory.isFull());
             throw failure;
         }
     }
 
     private void startSegment() throws IOException, DiskWriteException {
-        sync.await(); // so only the newest segment can end in a record that is torn
+        sync.await(); // ensures that only the newest segment can end with a torn record
         List<RegionLogIndex> logs =
                 regions.values().stream().filter(log -> !log.isEmpty()).toList();
-        LogSegment next = folder.begin(segments.newest().number() + 1);
+        LogSegment next = directory.create(segments.newest().number() + 1);
         writer.begin(next);
         writer.add(Kind.START, logs.size(), segments.newest().end());
         for (RegionLogIndex log : logs) {
@@ -319,32 +331,33 @@ public final class SegmentedLog implements RaftLogStore {
         }
         writer.end();
         segments.add(next);
-        moveFromOldest();
+        relocateFromOldest();
     }
 
     /**
-     * Moves entries out of the oldest segments as long as the old ones could hold more than twice
-     * what is needed; not many at once, since others wait meanwhile. The next segment goes on.
+     * Relocates live entries from the oldest segments while the old segments take more than twice
+     * the live bytes. One pass is bounded because it blocks writes; the next segment rollover
+     * continues the work.
      */
-    private void moveFromOldest() throws IOException {
-        long needed = segments.all().stream().mapToLong(LogSegment::neededBytes).sum();
+    private void relocateFromOldest() throws IOException {
+        long needed = segments.all().stream().mapToLong(LogSegment::liveBytes).sum();
         long end = (long) segments.newest().end() + segmentBytes / 4;
         int read = 0;
         for (LogSegment from : segments.all()) {
             long old = (long) segments.newest().number() - from.number();
             if (old * segmentBytes <= 2 * needed
                     || segments.newest().end() >= end
-                    || read == MOST_READ) {
+                    || read == MAX_SEGMENTS_PER_RELOCATION) {
                 return;
             }
-            if (from.neededBytes() > 0) {
+            if (from.liveBytes() > 0) {
                 read++;
-                // All of it at once: to read each entry by itself takes many times as long.
+                // Load the entire file: reading the entries individually is many times slower.
                 try (SegmentReader bytes =
-                        new SegmentReader(from.number(), folder.file(from.number()))) {
+                        new SegmentReader(from.number(), directory.file(from.number()))) {
                     for (RegionLogIndex log : regions.values()) {
-                        long room = end - segments.newest().end();
-                        move(log, log.indexesIn(from.number(), room), bytes);
+                        long remainingBytes = end - segments.newest().end();
+                        move(log, log.indexesIn(from.number(), remainingBytes), bytes);
                     }
                 }
             }
@@ -357,29 +370,33 @@ public final class SegmentedLog implements RaftLogStore {
         List<Long> positions = new ArrayList<>(indexes.size());
         writer.begin(segments.newest());
         for (long index : indexes) {
-            Place place = Objects.requireNonNull(log.find(index));
-            byte[] entry = from.entry(log.region(), index, RecordHeader.offset(place.position()));
+            RecordLocation location = Objects.requireNonNull(log.find(index));
+            byte[] entry =
+                    from.entry(log.region(), index, RecordHeader.offset(location.position()));
             Kind kind = Kind.ofMovedEntry(configurations.contains(index));
             positions.add(writer.add(kind, log.region().value(), index, entry));
         }
         writer.end();
         for (int i = 0; i < positions.size(); i++) {
-            Place before = log.move(indexes.get(i), positions.get(i));
-            segments.need(before.position(), -before.sizeBytes());
-            segments.need(positions.get(i), before.sizeBytes());
+            RecordLocation before = log.move(indexes.get(i), positions.get(i));
+            segments.addLiveBytes(before.position(), -before.sizeBytes());
+            segments.addLiveBytes(positions.get(i), before.sizeBytes());
         }
     }
 
-    /** To be called when all that has made them useless is durable. */
+    /**
+     * Retires the segments below {@code firstNeeded}. The changes that made them obsolete must be
+     * durable.
+     */
     private void retireBelow(int firstNeeded) throws DiskWriteException {
         lock.lock();
         lockedNanos = System.nanoTime();
         try {
             while (!closed && failure == null && segments.oldest().number() < firstNeeded) {
-                folder.retire(segments.removeOldest());
+                directory.retire(segments.removeOldest());
             }
         } catch (IOException e) {
-            failure = DiskWriteException.of(e, folder.isFull());
+            failure = DiskWriteException.of(e, directory.isFull());
             throw failure;
         } finally {
             lockedNanos = 0;
@@ -388,20 +405,21 @@ public final class SegmentedLog implements RaftLogStore {
     }
 
     private void syncNewest() throws DiskWriteException {
-        LogSegment segment = segments.newest(); // older ones were synced before it was begun
+        LogSegment segment = segments.newest(); // older segments were synced at rollover
         try {
             if (segment.sync()) {
                 durablePosition = position(segment);
                 markSynced(segment);
             }
         } catch (IOException e) {
-            throw DiskWriteException.of(e, folder.isFull());
+            throw DiskWriteException.of(e, directory.isFull());
         }
     }
 
     /**
-     * So that damage to the last record is told from a torn write, at least if no power was lost:
-     * the note itself is not synced. If somebody writes just now, the next record says the same.
+     * Writes a SYNCED marker so that recovery can distinguish a corrupt last record from a torn
+     * write. The marker is not synced and may not survive a power loss. It is skipped during a
+     * concurrent write, because the next record carries the same information.
      */
     private void markSynced(LogSegment segment) throws IOException {
         if (lock.tryLock()) {
@@ -433,13 +451,13 @@ public final class SegmentedLog implements RaftLogStore {
         return RecordHeader.position(synced.number(), synced.syncedTo());
     }
 
-    private void refuseIfClosed() {
+    private void checkOpen() {
         if (closed) {
-            throw new IllegalStateException("the log in " + folder.path() + " is closed");
+            throw new IllegalStateException("the log in " + directory.path() + " is closed");
         }
     }
 
-    /** Waits for what is running. Closing again does nothing. */
+    /** Waits for in-flight writes and closes the log. Idempotent. */
     @Override
     public void close() {
         lock.lock();
@@ -447,10 +465,10 @@ public final class SegmentedLog implements RaftLogStore {
             if (closed) {
                 return;
             }
-            sync.await(); // so that who has written and not synced yet has nothing left to do
-            segments.newest().file().sync(); // the note that all is durable
+            sync.await(); // completes writes that are still waiting for a sync
+            segments.newest().file().sync(); // persists the SYNCED marker
         } catch (IOException | DiskWriteException e) {
-            LOG.warn("the log in {} was not closed properly: {}", folder.path(), e.getMessage());
+            LOG.warn("failed to close the log in {} cleanly: {}", directory.path(), e.getMessage());
         } finally {
             if (!closed) {
                 closed = true;

@@ -18,10 +18,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Changes drawn from a seed, with restarts, kills and power losses in between. */
+/** Compares the log with a model under seeded random operations, restarts and power losses. */
 class SegmentedLogModelTest {
     private static final int SEGMENT_BYTES = 8_192;
-    private static final int REGIONS = 12; // what a file begins with fills more than a sector
+    private static final int REGIONS = 12; // the STATE records span more than one sector
     private static final int STEPS = 3_000;
 
     @TempDir Path dir;
@@ -45,7 +45,7 @@ class SegmentedLogModelTest {
     }
 
     @Test
-    void holdsWhatListsWouldHold() {
+    void matchesModelUnderRandomOperations() {
         System.out.println("seed " + seed);
         try {
             for (int step = 0; step < STEPS; step++) {
@@ -56,7 +56,7 @@ class SegmentedLogModelTest {
                         log = SegmentedLog.open(dir, SEGMENT_BYTES);
                         assertAll();
                     }
-                    case 1 -> loseMachineDuringChange(region);
+                    case 1 -> losePowerDuringChange(region);
                     default -> models.set(region, change(region));
                 }
             }
@@ -76,7 +76,7 @@ class SegmentedLogModelTest {
         }
     }
 
-    /** Returns what a region's log is to be afterwards. */
+    /** Applies a random operation and returns the expected state of the region's log. */
     private ModelLog change(int region) throws DiskWriteException {
         ModelLog next = models.get(region).copy();
         RegionLogIndex entries = entries(region);
@@ -84,12 +84,12 @@ class SegmentedLogModelTest {
         switch (random.nextInt(20)) {
             case 0 -> {
                 long kept = next.first() + 1 + random.nextInt((int) length + 3);
-                log.cutPrefix(entries, kept);
+                log.truncatePrefix(entries, kept);
                 next.truncatePrefix(kept);
             }
             case 1 -> {
                 long kept = next.last() - random.nextInt((int) length + 1);
-                log.cutSuffix(entries, kept);
+                log.truncateSuffix(entries, kept);
                 next.truncateSuffix(kept);
             }
             case 2 -> {
@@ -117,7 +117,7 @@ class SegmentedLogModelTest {
     private List<RaftLog.Entry> newEntries() {
         List<RaftLog.Entry> entries = new ArrayList<>();
         for (int i = random.nextInt(4); i >= 0; i--) {
-            // Often of the same length, so that what is left of one fits in with another.
+            // Entries often have the same length, so stale records line up with new ones.
             byte[] bytes = new byte[random.nextInt(3) == 0 ? random.nextInt(900) : 88];
             random.nextBytes(bytes);
             entries.add(new RaftLog.Entry(bytes, random.nextInt(10) == 0));
@@ -125,16 +125,16 @@ class SegmentedLogModelTest {
         return entries;
     }
 
-    /** Of an append a part may be there, of all other changes all or nothing. */
-    private void loseMachineDuringChange(int region) throws Exception {
-        Path folder = dir.resolve(SegmentedLog.DIRECTORY);
-        List<String> needed = names(folder);
-        TornFiles files = new TornFiles(folder);
+    /** Simulates a power loss. An append may survive in part; every other operation is atomic. */
+    private void losePowerDuringChange(int region) throws Exception {
+        Path directory = dir.resolve(SegmentedLog.DIRECTORY);
+        List<String> needed = names(directory);
+        TornFiles files = new TornFiles(directory);
         ModelLog before = models.get(region);
         ModelLog after = change(region);
         models.set(region, after);
         log.close();
-        if (names(folder).containsAll(needed)) { // else all was synced before a file went
+        if (names(directory).containsAll(needed)) { // a segment is retired only after a sync
             files.tear(random);
         }
         log = SegmentedLog.open(dir, SEGMENT_BYTES);
@@ -150,8 +150,8 @@ class SegmentedLogModelTest {
         assertAll();
     }
 
-    private static List<String> names(Path folder) throws Exception {
-        try (Stream<Path> files = Files.list(folder)) {
+    private static List<String> names(Path directory) throws Exception {
+        try (Stream<Path> files = Files.list(directory)) {
             return files.map(file -> file.getFileName().toString())
                     .filter(name -> name.endsWith(".log"))
                     .toList();

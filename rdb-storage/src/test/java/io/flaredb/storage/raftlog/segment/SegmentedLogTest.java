@@ -51,13 +51,13 @@ class SegmentedLogTest {
         log = SegmentedLog.open(dir, SEGMENT_BYTES);
     }
 
-    /** As if the process had been killed: nothing is closed. */
+    /** Reopens the log from a copy taken while it was open, as after a process kill. */
     private void reopenKilled() {
-        Path left = dir.resolveSibling(dir.getFileName() + "x");
-        DirectoryCopy.make(dir, left);
+        Path copy = dir.resolveSibling(dir.getFileName() + "x");
+        DirectoryCopy.make(dir, copy);
         log.close();
-        DirectoryCopy.make(left, dir);
-        DirectoryCopy.delete(left);
+        DirectoryCopy.make(copy, dir);
+        DirectoryCopy.delete(copy);
         log = SegmentedLog.open(dir, SEGMENT_BYTES);
     }
 
@@ -75,14 +75,14 @@ class SegmentedLogTest {
         return entries;
     }
 
-    /** Each by itself. */
+    /** Appends the entries one at a time. */
     private void append(RegionId region, long from, long to) throws DiskWriteException {
         for (long index = from; index <= to; index++) {
             log.append(log.entries(region), entries(region, index, index), () -> {});
         }
     }
 
-    private void assertHolds(RegionId region, long first, long last) {
+    private void assertEntries(RegionId region, long first, long last) {
         RegionLogIndex entries = log.entries(region);
         assertThat(entries.firstIndex()).isEqualTo(first);
         assertThat(entries.lastIndex()).isEqualTo(last);
@@ -106,19 +106,19 @@ class SegmentedLogTest {
     }
 
     @Test
-    void keepsWhatWasChangedOverSeveralSegments() throws Exception {
+    void recoversChangesAcrossSegments() throws Exception {
         append(ONE, 1, 50);
         append(TWO, 1, 30);
-        log.cutSuffix(log.entries(ONE), 45);
+        log.truncateSuffix(log.entries(ONE), 45);
         append(ONE, 46, 60);
-        log.cutPrefix(log.entries(ONE), 21);
+        log.truncatePrefix(log.entries(ONE), 21);
         log.reset(log.entries(TWO), 100);
         append(TWO, 100, 120);
         assertThat(files()).hasSizeGreaterThan(3);
         for (int i = 0; i < 3; i++) {
-            assertHolds(ONE, 21, 60);
-            assertHolds(TWO, 100, 120);
-            assertThat(log.read(log.entries(ONE), 1)).isEqualTo(bytes(ONE, 1)); // cut off last
+            assertEntries(ONE, 21, 60);
+            assertEntries(TWO, 100, 120);
+            assertThat(log.read(log.entries(ONE), 1)).isEqualTo(bytes(ONE, 1)); // still retained
             if (i == 0) {
                 reopenKilled();
             } else {
@@ -128,7 +128,7 @@ class SegmentedLogTest {
     }
 
     @Test
-    void takesWhatIsLargerThanASegment() throws Exception {
+    void acceptsAppendsLargerThanASegment() throws Exception {
         append(ONE, 1, 3);
         log.append(log.entries(ONE), entries(ONE, 4, 60), () -> {});
         append(ONE, 61, 62);
@@ -136,30 +136,30 @@ class SegmentedLogTest {
         Arrays.fill(large, (byte) 7);
         log.append(log.entries(TWO), List.of(new RaftLog.Entry(large, false)), () -> {});
         reopen();
-        assertHolds(ONE, 1, 62);
+        assertEntries(ONE, 1, 62);
         assertThat(log.read(log.entries(TWO), 1)).isEqualTo(large);
     }
 
     @Test
-    void usesItsFilesAgainAndNeverTakesOldRecordsForNew() throws Exception {
+    void recyclesSegmentsAndIgnoresStaleRecords() throws Exception {
         append(TWO, 1, 1);
         for (int round = 0; round < 40; round++) {
             append(ONE, 10 * round + 1, 10 * round + 10);
-            log.cutPrefix(log.entries(ONE), 10 * round + 1);
+            log.truncatePrefix(log.entries(ONE), 10 * round + 1);
             if (round % 7 == 0) {
                 reopenKilled();
             }
-            assertHolds(ONE, 10 * round + 1, 10 * round + 10);
+            assertEntries(ONE, 10 * round + 1, 10 * round + 10);
         }
         assertThat(files()).hasSizeLessThan(12).allMatch(file -> file.toFile().length() == 4_096);
     }
 
-    /** Else the system would read it from the disk before it could write a part of it. */
+    /** A partial block write would make the kernel read the block from disk first. */
     @Test
-    void leavesNothingOldInABlockThatItBegins() throws Exception {
+    void padsNewBlocksWithZeros() throws Exception {
         for (long index = 1; index <= 200; index++) {
             append(ONE, index, index);
-            log.cutPrefix(log.entries(ONE), index);
+            log.truncatePrefix(log.entries(ONE), index);
             Path newest = newest();
             int number = Integer.parseInt(newest.getFileName().toString().replace(".log", ""));
             try (SegmentReader bytes = new SegmentReader(number, newest)) {
@@ -173,23 +173,23 @@ class SegmentedLogTest {
     }
 
     @Test
-    void aRegionAtRestDoesNotHoldUpOldFiles() throws Exception {
+    void idleRegionDoesNotPinOldSegments() throws Exception {
         append(TWO, 1, 12);
         for (int i = 1; i < 500; i++) {
             append(ONE, i, i);
             if (i % 20 == 0) {
-                log.cutPrefix(log.entries(ONE), i);
+                log.truncatePrefix(log.entries(ONE), i);
             }
         }
         assertThat(files()).hasSizeLessThan(12);
-        assertHolds(TWO, 1, 12);
+        assertEntries(TWO, 1, 12);
         reopen();
-        assertHolds(TWO, 1, 12);
+        assertEntries(TWO, 1, 12);
     }
 
-    /** A power loss may leave a later piece of a write, and not an earlier one. */
+    /** A power loss can persist a later part of a write without an earlier part. */
     @Test
-    void whatIsLeftBehindATornRecordNeverCountsAgain() throws Exception {
+    void discardsRecordsAfterTornRecordPermanently() throws Exception {
         append(ONE, 1, 2);
         log.append(log.entries(ONE), entries(ONE, 3, 5), () -> {});
         log.close();
@@ -197,74 +197,80 @@ class SegmentedLogTest {
         int third = at(bytes, 3);
         bytes[third + 100] ^= 1;
         Arrays.fill(
-                bytes, end(bytes), end(bytes) + RecordHeader.HEAD_BYTES, (byte) 0); // not synced
+                bytes,
+                end(bytes),
+                end(bytes) + RecordHeader.HEADER_BYTES,
+                (byte) 0); // erase SYNCED
         Files.write(newest(), bytes);
         log = SegmentedLog.open(dir, SEGMENT_BYTES);
-        assertHolds(ONE, 1, 2);
+        assertEntries(ONE, 1, 2);
         append(ONE, 3, 3);
         reopenKilled();
-        assertHolds(ONE, 1, 3);
+        assertEntries(ONE, 1, 3);
     }
 
     @Test
-    void forgetsASegmentThatWasNotBegun() throws Exception {
+    void deletesUninitializedSegment() throws Exception {
         append(ONE, 1, 40);
         log.close();
-        Path begun = files().getFirst().resolveSibling("%010d.log".formatted(files().size() + 1));
-        Files.copy(newest(), begun);
+        Path uninitialized =
+                files().getFirst().resolveSibling("%010d.log".formatted(files().size() + 1));
+        Files.copy(newest(), uninitialized);
         log = SegmentedLog.open(dir, SEGMENT_BYTES);
-        assertThat(begun).doesNotExist();
-        assertHolds(ONE, 1, 40);
+        assertThat(uninitialized).doesNotExist();
+        assertEntries(ONE, 1, 40);
         append(ONE, 41, 60);
         reopen();
-        assertHolds(ONE, 1, 60);
+        assertEntries(ONE, 1, 60);
     }
 
-    /** After a kill; after a power loss all but the last sync is protected. */
+    /**
+     * Covers a process kill. After a power loss, the records of the last sync are not protected.
+     */
     @Test
-    void neverAnswersWronglyWhateverByteIsFlipped() throws Exception {
+    void neverReturnsWrongDataAfterBitFlip() throws Exception {
         int segmentBytes = SEGMENT_BYTES / 4;
         log.close();
         SegmentedLog.create(dir, segmentBytes);
         log = SegmentedLog.open(dir, segmentBytes);
         append(ONE, 1, 4);
-        log.cutPrefix(log.entries(ONE), 3);
+        log.truncatePrefix(log.entries(ONE), 3);
         append(TWO, 1, 3);
         reopenKilled();
         log.close();
         assertThat(files()).hasSize(3);
-        int stopped = 0;
+        int detected = 0;
         for (Path file : files()) {
-            byte[] whole = Files.readAllBytes(file);
-            for (int at = 0; at < whole.length; at++) {
-                byte[] damaged = whole.clone();
-                damaged[at] ^= (byte) (1 << at % 8);
-                Files.write(file, damaged);
+            byte[] intact = Files.readAllBytes(file);
+            for (int at = 0; at < intact.length; at++) {
+                byte[] corrupted = intact.clone();
+                corrupted[at] ^= (byte) (1 << at % 8);
+                Files.write(file, corrupted);
                 try (SegmentedLog opened = SegmentedLog.open(dir, segmentBytes)) {
                     log = opened;
-                    assertHolds(ONE, 3, 4);
-                    assertHolds(TWO, 1, 3);
+                    assertEntries(ONE, 3, 4);
+                    assertEntries(TWO, 1, 3);
                 } catch (DataCorruptionException e) {
                     assertThat(e).hasMessageContaining(dir.toString());
-                    stopped++;
+                    detected++;
                 }
             }
-            Files.write(file, whole);
+            Files.write(file, intact);
         }
-        assertThat(stopped).isGreaterThan(7 * 200);
+        assertThat(detected).isGreaterThan(7 * 200);
     }
 
     @Test
-    void stopsAtDamageThatALaterRecordKnowsToHaveBeenDurable() throws Exception {
+    void failsToOpenWhenSyncedRecordIsCorrupt() throws Exception {
         append(ONE, 1, 5);
         log.close();
         byte[] bytes = Files.readAllBytes(newest());
-        Arrays.fill(bytes, end(bytes), end(bytes) + RecordHeader.HEAD_BYTES, (byte) 0);
+        Arrays.fill(bytes, end(bytes), end(bytes) + RecordHeader.HEADER_BYTES, (byte) 0);
         for (int index = 1; index <= 4; index++) {
-            byte[] damaged = bytes.clone();
+            byte[] corrupted = bytes.clone();
             int at = at(bytes, index);
-            damaged[at + 50] ^= 1;
-            Files.write(newest(), damaged);
+            corrupted[at + 50] ^= 1;
+            Files.write(newest(), corrupted);
             assertThatThrownBy(() -> SegmentedLog.open(dir, SEGMENT_BYTES))
                     .isInstanceOf(DataCorruptionException.class)
                     .hasMessage(newest() + " is corrupt at " + at);
@@ -272,7 +278,7 @@ class SegmentedLogTest {
     }
 
     @Test
-    void stopsIfAFileIsGone() throws Exception {
+    void failsToOpenWhenSegmentIsMissing() throws Exception {
         append(ONE, 1, 60);
         log.close();
         for (Path file : files().subList(0, files().size() - 1)) {
@@ -283,11 +289,11 @@ class SegmentedLogTest {
             Files.write(file, bytes);
         }
         log = SegmentedLog.open(dir, SEGMENT_BYTES);
-        assertHolds(ONE, 1, 60);
+        assertEntries(ONE, 1, 60);
     }
 
     @Test
-    void stopsAtAReadOfAnEntryThatIsDamagedMeanwhile() throws Exception {
+    void failsToReadEntryCorruptedAfterOpen() throws Exception {
         append(ONE, 1, 3);
         byte[] bytes = Files.readAllBytes(newest());
         bytes[at(bytes, 2) + 60] ^= 1;
@@ -300,7 +306,7 @@ class SegmentedLogTest {
     }
 
     @Test
-    void regionsWriteAndReadAtTheSameTime() throws Exception {
+    void regionsWriteAndReadConcurrently() throws Exception {
         int last = 200;
         try (ExecutorService threads = Executors.newThreadPerTaskExecutor(Thread::new)) {
             List<Future<?>> done = new ArrayList<>();
@@ -314,7 +320,7 @@ class SegmentedLogTest {
                                 long old = Math.max(entries.firstIndex(), index - 30);
                                 assertThat(log.read(entries, old)).isEqualTo(bytes(region, old));
                                 if (index % 40 == 0 && region.value() > 1) {
-                                    log.cutPrefix(entries, index - 9);
+                                    log.truncatePrefix(entries, index - 9);
                                 }
                             }
                             return null;
@@ -325,12 +331,12 @@ class SegmentedLogTest {
             }
         }
         reopenKilled();
-        assertHolds(ONE, 1, last);
-        IntStream.rangeClosed(2, 6).forEach(i -> assertHolds(new RegionId(i), last - 9, last));
+        assertEntries(ONE, 1, last);
+        IntStream.rangeClosed(2, 6).forEach(i -> assertEntries(new RegionId(i), last - 9, last));
     }
 
     @Test
-    void goesOnThoughThreadsAreInterrupted() throws Exception {
+    void toleratesThreadInterrupts() throws Exception {
         Thread writer = Thread.currentThread();
         Thread interrupter =
                 Thread.ofPlatform()
@@ -353,10 +359,10 @@ class SegmentedLogTest {
         }
         assertThat(Thread.interrupted()).isTrue();
         reopen();
-        assertHolds(ONE, 1, 300);
+        assertEntries(ONE, 1, 300);
     }
 
-    /** Where the entry of an index is in the only file. */
+    /** Returns the offset of an entry in the first segment file. */
     private static int at(byte[] file, long index) {
         return at(file, record -> record.kind() == Kind.ENTRY && record.index() == index);
     }

@@ -10,19 +10,19 @@ import java.util.Random;
 import java.util.stream.Stream;
 
 /**
- * The files of a {@link SegmentedLog} before a change, from which a power loss can be made that hit
- * it: of each sector the disk has what was there, or what was written, as chance has it.
+ * Simulates a power loss during a write to a {@link SegmentedLog}. It copies the files before the
+ * write; {@link #tear} then reverts a random subset of the sectors.
  */
 final class TornFiles {
     private static final int SECTOR_BYTES = 512;
 
-    private final Path folder;
+    private final Path directory;
     private final Map<Object, byte[]> before =
-            new HashMap<>(); // by what stays if a file is renamed
+            new HashMap<>(); // keyed by inode, which survives a rename
 
-    TornFiles(Path folder) throws IOException {
-        this.folder = folder;
-        try (Stream<Path> files = Files.list(folder)) {
+    TornFiles(Path directory) throws IOException {
+        this.directory = directory;
+        try (Stream<Path> files = Files.list(directory)) {
             for (Path file : files.toList()) {
                 before.put(key(file), Files.readAllBytes(file));
             }
@@ -33,15 +33,15 @@ final class TornFiles {
         return Files.getAttribute(file, "unix:ino");
     }
 
-    /** Tears what was changed since, in a log that is closed. */
+    /** Reverts random sectors to their earlier content. The log must be closed. */
     void tear(Random random) throws IOException {
-        try (Stream<Path> files = Files.list(folder)) {
+        try (Stream<Path> files = Files.list(directory)) {
             for (Path file : files.filter(each -> each.toString().endsWith(".log")).toList()) {
                 byte[] now = Files.readAllBytes(file);
                 byte[] old = new byte[now.length];
                 byte[] known = before.getOrDefault(key(file), new byte[0]);
                 System.arraycopy(known, 0, old, 0, Math.min(known.length, old.length));
-                forgetMark(file, old, now);
+                revertSyncedMarker(file, old, now);
                 for (int at = 0; at < now.length; at += SECTOR_BYTES) {
                     if (random.nextBoolean()) {
                         int size = Math.min(SECTOR_BYTES, now.length - at);
@@ -53,8 +53,11 @@ final class TornFiles {
         }
     }
 
-    /** That all is durable was written when it was. */
-    private static void forgetMark(Path file, byte[] old, byte[] now) {
+    /**
+     * Reverts the SYNCED marker, which is written only after the interrupted sync would have
+     * completed.
+     */
+    private static void revertSyncedMarker(Path file, byte[] old, byte[] now) {
         int number = Integer.parseInt(file.getFileName().toString().substring(0, 10));
         ByteBuffer bytes = ByteBuffer.wrap(now);
         int at = 0;
@@ -64,7 +67,7 @@ final class TornFiles {
             record = RecordHeader.decode(bytes, at, RecordHeader.position(number, at));
         }
         if (record != null) {
-            System.arraycopy(old, at, now, at, RecordHeader.HEAD_BYTES);
+            System.arraycopy(old, at, now, at, RecordHeader.HEADER_BYTES);
         }
     }
 }
