@@ -24,10 +24,10 @@ public record ConsistencyReport(long regionId, long index, List<Replica> replica
      * A replica that computed its checksum.
      *
      * @param checksum a 64-bit checksum of the keys, values, versions and deduplication records
-     * @param rawRecords the number of keys in the raw key space
-     * @param casRecords the number of keys in the CAS key space
+     * @param rawKeys the number of keys in the raw key space
+     * @param casKeys the number of keys in the CAS key space
      */
-    public record Computed(long storeId, long checksum, long rawRecords, long casRecords)
+    public record Computed(long storeId, long checksum, long rawKeys, long casKeys)
             implements Replica {}
 
     /**
@@ -47,7 +47,7 @@ public record ConsistencyReport(long regionId, long index, List<Replica> replica
                                         new Computed(
                                                 replica.storeId(),
                                                 first.checksum(),
-                                                first.rawRecords(),
-                                                first.casRecords())));
+                                                first.rawKeys(),
+                                                first.casKeys())));
     }
 }

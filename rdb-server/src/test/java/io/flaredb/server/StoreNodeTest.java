@@ -267,7 +267,7 @@ class StoreNodeTest {
                                     .createReplica(
                                             pd.clusterId, REMOTE_REGION, LOCAL_PEER, 1L << 50))
                     .isInstanceOf(ChangeRejectedException.class)
-                    .hasMessageContaining("has no room for");
+                    .hasMessageContaining("has insufficient space for");
             assertThat(node.regions()).isEmpty();
         }
     }
@@ -286,7 +286,7 @@ class StoreNodeTest {
                             node.router()
                                     .createReplica(pd.clusterId, second, LOCAL_PEER, sizeBytes))
                     .isInstanceOf(ChangeRejectedException.class)
-                    .hasMessageContaining("has no room for");
+                    .hasMessageContaining("has insufficient space for");
 
             node.router().destroyReplica(pd.clusterId, first, LOCAL_PEER);
             node.router().createReplica(pd.clusterId, second, LOCAL_PEER, sizeBytes);

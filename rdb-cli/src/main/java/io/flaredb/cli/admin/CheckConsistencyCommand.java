@@ -128,7 +128,7 @@ final class CheckConsistencyCommand extends ClientCommand {
                         .map(ConsistencyReport.Computed.class::cast)
                         .map(each ->
                                 new ConsistencyReport.Computed(
-                                        0, each.checksum(), each.rawRecords(), each.casRecords()))
+                                        0, each.checksum(), each.rawKeys(), each.casKeys()))
                         .distinct()
                         .count()
                 > 1;
@@ -146,8 +146,8 @@ final class CheckConsistencyCommand extends ClientCommand {
                 switch (replica) {
                     case ConsistencyReport.Computed computed -> {
                         row.add(HexFormat.of().toHexDigits(computed.checksum()));
-                        row.add(Long.toUnsignedString(computed.rawRecords()));
-                        row.add(Long.toUnsignedString(computed.casRecords()));
+                        row.add(Long.toUnsignedString(computed.rawKeys()));
+                        row.add(Long.toUnsignedString(computed.casKeys()));
                         row.add(compared);
                     }
                     case ConsistencyReport.Missing missing ->
@@ -195,8 +195,8 @@ final class CheckConsistencyCommand extends ClientCommand {
                     new ChecksumJson(
                             store,
                             HexFormat.of().toHexDigits(computed.checksum()),
-                            computed.rawRecords(),
-                            computed.casRecords());
+                            computed.rawKeys(),
+                            computed.casKeys());
             case ConsistencyReport.Missing missing ->
                     new MissingReplicaJson(store, missing.reason());
         };

@@ -184,8 +184,8 @@ class DaemonCommandsTest {
             assertRejected(
                     "the placement driver at "
                             + notPd
-                            + " does not know this operation: is it another kind of server, or an"
-                            + " older one?",
+                            + " does not support this operation; it may be another kind of server"
+                            + " or an older version",
                     "server",
                     "--addr",
                     ANY,

@@ -60,13 +60,13 @@ public record Route(
 
     /** Returns whether this route has a newer epoch than {@code other}. */
     boolean isNewerThan(Route other) {
-        RegionEpoch mine = region.getEpoch();
-        RegionEpoch others = other.region.getEpoch();
-        int byRange = Long.compareUnsigned(mine.getVersion(), others.getVersion());
+        RegionEpoch epoch = region.getEpoch();
+        RegionEpoch otherEpoch = other.region.getEpoch();
+        int byRange = Long.compareUnsigned(epoch.getVersion(), otherEpoch.getVersion());
         return byRange > 0
                 || (byRange == 0
                         && regionId() == other.regionId()
-                        && Long.compareUnsigned(mine.getConfVersion(), others.getConfVersion())
+                        && Long.compareUnsigned(epoch.getConfVersion(), otherEpoch.getConfVersion())
                                 > 0);
     }
 

@@ -86,7 +86,7 @@ public final class ReplicaInspector {
         return check.replicas().stream()
                 .filter(Computed.class::isInstance)
                 .map(Computed.class::cast)
-                .map(each -> new Computed(0, each.checksum(), each.rawRecords(), each.casRecords()))
+                .map(each -> new Computed(0, each.checksum(), each.rawKeys(), each.casKeys()))
                 .collect(Collectors.toSet());
     }
 }

@@ -83,7 +83,7 @@ public final class BusyPoll {
             return false;
         }
         long startNanos = clockNanos.getAsLong();
-        earn((startNanos - creditedNanos) / ELAPSED_TIME_DIVISOR);
+        addCredit((startNanos - creditedNanos) / ELAPSED_TIME_DIVISOR);
         creditedNanos = startNanos;
         if (creditNanos <= 0 || !permits.tryAcquire()) {
             return false;
@@ -101,7 +101,7 @@ public final class BusyPoll {
         long elapsedNanos = 0;
         while (elapsedNanos < MAX_POLL_NANOS) {
             if (check.hasWork()) {
-                earn(SUCCESS_CREDIT_NANOS);
+                addCredit(SUCCESS_CREDIT_NANOS);
                 return true;
             }
             Thread.yield();
@@ -111,7 +111,7 @@ public final class BusyPoll {
         return false;
     }
 
-    private void earn(long nanos) {
+    private void addCredit(long nanos) {
         creditNanos = Math.min(creditNanos + nanos, MAX_CREDIT_NANOS);
     }
 }

@@ -146,8 +146,8 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
             case UNIMPLEMENTED ->
                     PdException.unsupported(
                             subject
-                                    + " does not know this operation: is it another kind of server,"
-                                    + " or an older one?",
+                                    + " does not support this operation; it may be another kind of"
+                                    + " server or an older version",
                             e);
             case OK,
                     CANCELLED,

@@ -57,11 +57,11 @@ public final class DiskSpaceMonitor {
      *
      * @throws NotWritableException if it would not
      */
-    public void checkRoomFor(long bytes) {
+    public void checkSpaceFor(long bytes) {
         check();
         if (!keepsReserveAfter(bytes)) {
             throw new NotWritableException(
-                    "data directory %s has no room for %d KiB more (%d KiB free, %d KiB required)"
+                    "data directory %s has insufficient space for %d KiB more (%d KiB free, %d KiB required)"
                             .formatted(
                                     directory.path(),
                                     bytes / 1024,

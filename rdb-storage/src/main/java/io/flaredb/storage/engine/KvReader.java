@@ -163,7 +163,8 @@ final class KvReader implements CasEvaluator.CommittedState {
 
     CountPage count(ColumnFamily family, KeyRange range, int limit) {
         if (limit < 1) {
-            throw new IllegalArgumentException("count limit is " + limit + ": must be at least 1");
+            throw new IllegalArgumentException(
+                    "count limit is " + limit + "; it must be at least 1");
         }
         return handle.use(store -> {
             long count = 0;

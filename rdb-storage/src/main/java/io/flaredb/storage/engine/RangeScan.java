@@ -15,7 +15,8 @@ public record RangeScan(
         KeyRange range, int limit, long maxBytes, boolean reverse, boolean keysOnly) {
     public RangeScan {
         if (limit < 1) {
-            throw new IllegalArgumentException("scan limit is " + limit + ": must be at least 1");
+            throw new IllegalArgumentException(
+                    "scan limit is " + limit + "; it must be at least 1");
         }
     }
 

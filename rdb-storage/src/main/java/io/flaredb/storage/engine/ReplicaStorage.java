@@ -125,7 +125,7 @@ public final class ReplicaStorage {
      */
     public void checkSpaceFor(long bytes) {
         guard.checkNotSuspended();
-        space.checkRoomFor(bytes);
+        space.checkSpaceFor(bytes);
     }
 
     /** Returns whether the disk has enough space to retain longer Raft logs than usual. */

@@ -132,13 +132,13 @@ public final class RocksHandle implements AutoCloseable {
                 return;
             }
             // the failed write may or may not be visible afterwards
-            cache.clearAround(this::openAgain);
+            cache.clearAround(this::reopenDatabase);
         } finally {
             lock.writeLock().unlock();
         }
     }
 
-    private void openAgain() {
+    private void reopenDatabase() {
         directory.checkNotReplaced();
         if (database != null) {
             database.close();

@@ -149,7 +149,7 @@ public final class StorageEngine implements AutoCloseable {
     public void writeIdentity(StoreIdentity next) {
         withWriterLock(() -> {
             StoreIdentity known = state.identity();
-            if (known != null && !known.mayBecome(next)) {
+            if (known != null && !known.canChangeTo(next)) {
                 throw new IllegalArgumentException(
                         "data directory "
                                 + directory.path()
@@ -250,7 +250,7 @@ public final class StorageEngine implements AutoCloseable {
         writer.lock();
         try {
             if (openBatch != null) {
-                throw new IllegalStateException("this thread has a batch open already");
+                throw new IllegalStateException("this thread already has an open batch");
             }
             guard.ensureWritable(this::loadState);
             openBatch = new StorageBatch(this, region, true);

@@ -12,7 +12,7 @@ import java.util.UUID;
  */
 public record StoreIdentity(ProcessRole role, UUID uuid, long clusterId, long storeId) {
     /** Returns whether {@code next} differs from this identity only in unassigned fields. */
-    public boolean mayBecome(StoreIdentity next) {
+    public boolean canChangeTo(StoreIdentity next) {
         return role == next.role
                 && uuid.equals(next.uuid)
                 && (clusterId == 0 || clusterId == next.clusterId)

@@ -86,7 +86,7 @@ final class ScanTest extends EngineFixture {
     void rejectsLimitBelowOne() {
         assertThatThrownBy(() -> engine.scan(KeyRange.ALL, 0, 1))
                 .isInstanceOf(IllegalArgumentException.class)
-                .hasMessage("scan limit is 0: must be at least 1");
+                .hasMessage("scan limit is 0; it must be at least 1");
     }
 
     @Test

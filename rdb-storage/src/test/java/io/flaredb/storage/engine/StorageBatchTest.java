@@ -166,7 +166,7 @@ final class StorageBatchTest extends EngineFixture {
         try (StorageBatch batch = engine.newBatch(REGION)) {
             assertThatThrownBy(() -> engine.newBatch(REGION))
                     .isInstanceOf(IllegalStateException.class)
-                    .hasMessage("this thread has a batch open already");
+                    .hasMessage("this thread already has an open batch");
             batch.close();
             batch.close();
         }

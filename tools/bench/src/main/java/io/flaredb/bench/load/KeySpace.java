@@ -65,7 +65,7 @@ final class KeySpace {
     }
 
     /** Marks the version as unknown, after a failure or a conflict. */
-    void forgetVersion(int key) {
+    void invalidateVersion(int key) {
         versions[key] = UNKNOWN_VERSION;
     }
 }

@@ -123,7 +123,7 @@ final class Slot {
                             if (failure == null && version.isPresent()) {
                                 space.setVersion(key, version.getAsLong());
                             } else {
-                                space.forgetVersion(key);
+                                space.invalidateVersion(key);
                             }
                         })
                 .thenApply(Slot::swapped);
