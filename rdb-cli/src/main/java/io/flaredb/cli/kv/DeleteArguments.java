@@ -17,13 +17,15 @@ import picocli.CommandLine.Spec;
  * The arguments of a delete command, which select either one key or a key range.
  *
  * <p>A range that covers every possible key requires {@code --all}, so that an unset shell variable
- * in {@code --prefix "$P"} cannot delete the whole key space.
+ * in {@code --prefix "$P"} cannot delete the whole key space. For the same reason, an empty {@code
+ * --from} or {@code --to} is rejected instead of being treated as unbounded.
  */
 final class DeleteArguments {
     /** The help text on range deletes. */
     static final String RANGE_HELP =
             "%nA range delete is atomic within each region, but not across regions. A range that"
-                    + " covers all keys, such as --prefix '', requires --all.";
+                    + " covers all keys, such as --prefix '', requires --all. To leave one side of"
+                    + " the range unbounded, omit --from or --to; an empty value is rejected.";
 
     /** The keys that a delete command applies to. */
     sealed interface Selection {}
@@ -50,7 +52,7 @@ final class DeleteArguments {
      * Returns the selected key or range.
      *
      * @throws ParameterException if the arguments are missing or contradictory, the range is
-     *     inverted, or it covers all keys without {@code --all}
+     *     inverted, or it covers all keys or has an empty bound without {@code --all}
      */
     Selection selection(ClientOptions options) {
         boolean hasRange = all || rangeOptions.isGiven();
@@ -74,6 +76,9 @@ final class DeleteArguments {
                     all
                             ? "--all cannot be combined with a narrower range"
                             : "the range covers all keys; use --all to delete them");
+        }
+        if (!all) {
+            rangeOptions.rejectEmptyBounds(range);
         }
         return new Range(range);
     }

@@ -26,7 +26,7 @@ final class RangeOptions {
             names = "--from",
             paramLabel = "KEY",
             description =
-                    "Start of the range, inclusive. If omitted or empty, the range starts at the"
+                    "Start of the range, inclusive. If omitted, the range starts at the"
                             + " first key.")
     private @Nullable String from;
 
@@ -34,7 +34,7 @@ final class RangeOptions {
             names = "--to",
             paramLabel = "KEY",
             description =
-                    "End of the range, exclusive. If omitted or empty, the range has no upper"
+                    "End of the range, exclusive. If omitted, the range has no upper"
                             + " bound.")
     private @Nullable String to;
 
@@ -53,6 +53,22 @@ final class RangeOptions {
             return KeyRange.startingWith(options.decode("--prefix", prefix));
         }
         return new KeyRange(bound("--from", from, options), bound("--to", to, options));
+    }
+
+    /**
+     * Rejects a {@code --from} or {@code --to} option that is present but empty.
+     *
+     * @param range the result of {@link #toRange}
+     */
+    void rejectEmptyBounds(KeyRange range) {
+        if (from != null && range.startInclusive().isEmpty()) {
+            throw new ParameterException(
+                    mixee.commandLine(), "--from is empty; omit it to start at the first key");
+        }
+        if (to != null && range.endExclusive().isEmpty()) {
+            throw new ParameterException(
+                    mixee.commandLine(), "--to is empty; omit it to include the last key");
+        }
     }
 
     private static Bytes bound(String label, @Nullable String text, ClientOptions options) {

@@ -80,6 +80,8 @@ class RangeCommandsTest {
         "--from=, use --all",
         "--to=, use --all",
         "--from= --to=, use --all",
+        "--from k/2 --to=, --to is empty",
+        "--from= --to k/2, --from is empty",
         "--from 00 --encoding hex, use --all",
         "--all --prefix k/, narrower range",
         "a --prefix k/, KEY cannot be combined",
