@@ -34,8 +34,7 @@ final class RangeOptions {
             names = "--to",
             paramLabel = "KEY",
             description =
-                    "End of the range, exclusive. If omitted, the range has no upper"
-                            + " bound.")
+                    "End of the range, exclusive. If omitted, the range has no upper" + " bound.")
     private @Nullable String to;
 
     /** Returns whether any of the options is on the command line. */

@@ -53,7 +53,8 @@ final class DiskFullTest {
 
     @BeforeEach
     void mountDisk() throws Exception {
-        disk = SmallDisk.mount(dir.resolve("disk"), 24);
+        // Reopening compacts up to 12 MiB of data, while the Raft log also needs space to open.
+        disk = SmallDisk.mount(dir.resolve("disk"), 40);
         dataDir = disk.path().resolve("data");
     }
 

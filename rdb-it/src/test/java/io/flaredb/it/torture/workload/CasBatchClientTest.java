@@ -39,13 +39,13 @@ class CasBatchClientTest {
 
     @Test
     void recordsEveryReportedVersion() {
-        assertThat(told(new CasBatchResult.Conflict(Map.of(A, 3L, B, 6L))))
+        assertThat(outputsOf(new CasBatchResult.Conflict(Map.of(A, 3L, B, 6L))))
                 .containsExactly(new Output.At(3), new Output.At(6));
-        assertThat(told(new CasBatchResult.Swapped(Map.of(A, 0L, B, 5L))))
+        assertThat(outputsOf(new CasBatchResult.Swapped(Map.of(A, 0L, B, 5L))))
                 .containsExactly(new Output.Swapped(0), new Output.At(5));
     }
 
-    private static List<Output> told(CasBatchResult result) {
+    private static List<Output> outputsOf(CasBatchResult result) {
         return OPERATIONS.stream().map(each -> CasBatchClient.outputFor(each, result)).toList();
     }
 

@@ -77,7 +77,10 @@ public final class RocksLogStore implements RaftLogStore {
     private final ScheduledExecutorService reclaimer =
             Executors.newSingleThreadScheduledExecutor(
                     Thread.ofPlatform().daemon().name("raft-log-reclaim").factory());
-    private final AtomicBoolean hasDeletedEntries = new AtomicBoolean();
+
+    /** Initially true, because entries deleted before a restart may still occupy disk space. */
+    private final AtomicBoolean hasDeletedEntries = new AtomicBoolean(true);
+
     private final AtomicBoolean abandoned = new AtomicBoolean();
 
     /** Serializes writes. Acquired before {@link #nativeLock}. */

@@ -160,6 +160,27 @@ class RocksLogStoreTest {
         }
     }
 
+    @Test
+    void reclaimsEntriesDeletedBeforeRestartWhenDiskIsFull() throws Exception {
+        try (SmallDisk disk = SmallDisk.mount(temp.resolve("disk"), 24);
+                DataDirectory directory = DataDirectory.lock(disk.path().resolve("data"))) {
+            try (RocksLogStore store = create(directory)) {
+                RegionLog log = store.log(REGION);
+                for (int i = 0; i < 40; i++) {
+                    append(log, 100_000);
+                }
+                log.reset(1);
+            }
+
+            try (RocksLogStore store = RocksLogStore.open(directory, OPTIONS)) {
+                disk.fillUpTo(3 << 20);
+
+                await().atMost(DEADLINE).until(() -> sizeBytes(directory.path()) < 1_000_000);
+                assertThat(store.hasReclaimableSpace()).isFalse();
+            }
+        }
+    }
+
     /** RocksDB silently ignores an unknown option name. */
     @Test
     void appliesOptionsThatHaveNoSetter() throws Exception {
