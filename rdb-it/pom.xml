@@ -180,28 +180,80 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-failsafe-plugin</artifactId>
+        <configuration>
+          <argLine>${flaredb.test.jvm.flags}</argLine>
+          <trimStackTrace>false</trimStackTrace>
+          <systemPropertyVariables>
+            <flaredb.it.kills>${flaredb.it.kills}</flaredb.it.kills>
+            <flaredb.it.powerLosses>${flaredb.it.powerLosses}</flaredb.it.powerLosses>
+            <flaredb.it.failovers>${flaredb.it.failovers}</flaredb.it.failovers>
+            <flaredb.it.missedWrites>${flaredb.it.missedWrites}</flaredb.it.missedWrites>
+            <flaredb.it.crashPoints>${flaredb.it.crashPoints}</flaredb.it.crashPoints>
+            <flaredb.it.strict>${flaredb.it.strict}</flaredb.it.strict>
+            <flaredb.it.javaOptions>${flaredb.it.javaOptions}</flaredb.it.javaOptions>
+          </systemPropertyVariables>
+        </configuration>
         <executions>
           <execution>
             <goals>
               <goal>integration-test</goal>
               <goal>verify</goal>
             </goals>
-            <configuration>
-              <argLine>${flaredb.test.jvm.flags}</argLine>
-              <trimStackTrace>false</trimStackTrace>
-              <systemPropertyVariables>
-                <flaredb.it.kills>${flaredb.it.kills}</flaredb.it.kills>
-                <flaredb.it.powerLosses>${flaredb.it.powerLosses}</flaredb.it.powerLosses>
-                <flaredb.it.failovers>${flaredb.it.failovers}</flaredb.it.failovers>
-                <flaredb.it.missedWrites>${flaredb.it.missedWrites}</flaredb.it.missedWrites>
-                <flaredb.it.crashPoints>${flaredb.it.crashPoints}</flaredb.it.crashPoints>
-                <flaredb.it.strict>${flaredb.it.strict}</flaredb.it.strict>
-                <flaredb.it.javaOptions>${flaredb.it.javaOptions}</flaredb.it.javaOptions>
-              </systemPropertyVariables>
-            </configuration>
           </execution>
         </executions>
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <profile>
+      <id>full</id>
+      <dependencies>
+        <dependency>
+          <!-- Only orders the build: BenchScriptsIT runs this module's jar. -->
+          <groupId>io.flaredb</groupId>
+          <artifactId>rdb-compare</artifactId>
+          <version>${project.version}</version>
+          <type>pom</type>
+          <scope>test</scope>
+          <exclusions>
+            <exclusion>
+              <groupId>*</groupId>
+              <artifactId>*</artifactId>
+            </exclusion>
+          </exclusions>
+        </dependency>
+      </dependencies>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-failsafe-plugin</artifactId>
+            <executions>
+              <execution>
+                <!-- Repeats the crash, power loss, disk and rollback tests on the other log engine. -->
+                <id>segment-log</id>
+                <goals>
+                  <goal>integration-test</goal>
+                  <goal>verify</goal>
+                </goals>
+                <configuration>
+                  <includes>
+                    <include>**/durability/*IT.java</include>
+                    <include>**/CrashPointIT.java</include>
+                    <include>**/FullClusterCrashIT.java</include>
+                  </includes>
+                  <reportsDirectory>${project.build.directory}/failsafe-reports/segments</reportsDirectory>
+                  <summaryFile>${project.build.directory}/failsafe-reports/segments/failsafe-summary.xml</summaryFile>
+                  <systemPropertyVariables>
+                    <flaredb.it.raftLogEngine>segments</flaredb.it.raftLogEngine>
+                  </systemPropertyVariables>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>
