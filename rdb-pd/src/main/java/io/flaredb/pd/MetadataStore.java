@@ -109,9 +109,8 @@ final class MetadataStore implements HighWaterMarkStore {
     public void persist(long bound) {
         writeLock.lock();
         try (StorageBatch batch = engine.newBatch(RegionId.STORE)) {
-            engine
-                    .checkDirectoryNotReplaced(); // Checked here because this runs about once per
-                                                  // second.
+            // Checked here because this method runs about once per second.
+            engine.checkDirectoryNotReplaced();
             write(batch, List.of(MetadataCodec.tsoHighWaterMark(bound)));
         } catch (DataCorruptionException e) {
             onFatal.accept(e);

@@ -123,9 +123,8 @@ public final class StoreNode implements AutoCloseable {
      *     waiting for; the caller must retry.
      */
     public synchronized int join(PdClient pd, String address) {
-        engine
-                .checkDirectoryNotReplaced(); // a disk may have been mounted over it since the last
-                                              // attempt
+        engine.checkDirectoryNotReplaced(); // a disk may have been mounted over it since the last
+        // attempt
         StoreIdentity stored = identity;
         RegisterStoreResponse registered =
                 pd.register(

@@ -164,7 +164,7 @@ final class CheckConsistencyCommand extends ClientCommand {
     record CheckedRegionJson(
             Uint64 id, @Nullable Boolean consistent, long index, List<Record> replicas) {}
 
-    record ChecksumJson(Uint64 store, String checksum, long rawRecords, long casRecords) {}
+    record ChecksumJson(Uint64 store, String checksum, long rawKeys, long casKeys) {}
 
     record MissingReplicaJson(Uint64 store, String missing) {}
 

@@ -127,9 +127,9 @@ class CheckConsistencyCommandTest {
                         "{\"consistent\":true,\"regions\":[{\"id\":\"2\",\"consistent\":true,"
                                 + "\"index\":70,\"replicas\":["
                                 + "{\"store\":\"1\",\"checksum\":\"ffffffffffffffff\","
-                                + "\"raw_records\":5,\"cas_records\":6},"
+                                + "\"raw_keys\":5,\"cas_keys\":6},"
                                 + "{\"store\":\"3\",\"checksum\":\"ffffffffffffffff\","
-                                + "\"raw_records\":5,\"cas_records\":6}]}]}");
+                                + "\"raw_keys\":5,\"cas_keys\":6}]}]}");
         assertThat(json(SAME, DIFFERENT))
                 .startsWith("{\"consistent\":false,")
                 .contains("{\"store\":\"3\",\"missing\":\"is down\"}");
