@@ -123,8 +123,8 @@ public final class StoreNode implements AutoCloseable {
      *     waiting for; the caller must retry.
      */
     public synchronized int join(PdClient pd, String address) {
-        engine.checkDirectoryNotReplaced(); // a disk may have been mounted over it since the last
-        // attempt
+        // A disk may have been mounted over the directory since the last attempt.
+        engine.checkDirectoryNotReplaced();
         StoreIdentity stored = identity;
         RegisterStoreResponse registered =
                 pd.register(

@@ -9,8 +9,8 @@ import java.util.function.BooleanSupplier;
 /**
  * Triggers log compaction based on the bytes applied by all regions of a store.
  *
- * <p>The regions share log segments, and only a limited number of segments is recycled. If sixteen
- * logs were each compacted by their own size, they would allocate gigabytes of new segments.
+ * <p>The regions share the log's files. If sixteen logs were each compacted by their own size, they
+ * would occupy gigabytes together.
  *
  * <p>Only regions with a single voter are compacted early. Other regions keep their logs so that an
  * unavailable follower can catch up without a snapshot.
