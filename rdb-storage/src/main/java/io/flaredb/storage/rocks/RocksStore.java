@@ -12,7 +12,6 @@ import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.datadir.GroupSync;
-import io.flaredb.storage.engine.RocksHandle;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
@@ -50,7 +49,7 @@ import org.slf4j.LoggerFactory;
  * An open RocksDB instance with its column families. Owns all associated native memory.
  *
  * <p>Thread-safe, except that no method may run during or after {@link #close}, because RocksDB
- * would access freed memory. {@link RocksHandle} enforces this.
+ * would access freed memory. {@code RocksHandle} enforces this.
  */
 public final class RocksStore implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RocksStore.class);
