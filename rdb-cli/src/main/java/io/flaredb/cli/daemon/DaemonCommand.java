@@ -49,7 +49,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
             converter = PollingConverter.class,
             completionCandidates = PollingConverter.class,
             description =
-                    "Whether busy threads poll for up to 1 ms before they sleep: on, off or auto."
+                    "Whether threads poll for new work for up to 1 ms before they sleep: on, off or auto."
                             + " Polling lowers latency but uses up to three otherwise idle CPU cores."
                             + " auto enables it unless there is only one core or a CPU quota. Default:"
                             + " auto.")

@@ -43,8 +43,8 @@ public final class ReplicationOptions {
             converter = SessionTtlConverter.class,
             description =
                     "How long the deduplication records of an idle client session are retained,"
-                            + " from 1s to 1440m. A retry after they expire is rejected. Below 5m, the"
-                            + " outcome of a write whose response was lost may remain unknown. Default:"
+                            + " from 1s to 1440m. A retry after they expire is rejected. If this is less than 5m, a client"
+                            + " may be unable to learn the outcome of a write after a lost response. Default:"
                             + " 10m.")
     private Duration sessionTtl;
 

@@ -67,7 +67,8 @@ public final class ServerCommand extends DaemonCommand {
             paramLabel = "DURATION",
             defaultValue = "30s",
             converter = Converters.Durations.class,
-            description = "How long to wait for PD at startup, from 1ms to 1440m. Default: 30s.")
+            description =
+                    "How long to wait for the PD at startup, from 1ms to 1440m. Default: 30s.")
     private Duration joinTimeout;
 
     @Option(

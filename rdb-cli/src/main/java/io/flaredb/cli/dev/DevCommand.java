@@ -43,7 +43,7 @@ public final class DevCommand extends DaemonCommand {
             defaultValue = "1",
             converter = Nodes.class,
             description =
-                    "Number of stores, from 1 to 7. With more than one, PD and each store run as"
+                    "Number of stores, from 1 to 7. With more than one, the PD and each store run as"
                             + " separate processes, and each region has up to 3 replicas. Default: 1.")
     private int nodes;
 
@@ -63,7 +63,7 @@ public final class DevCommand extends DaemonCommand {
             defaultValue = PdOption.DEFAULT,
             converter = Converters.Address.class,
             description =
-                    "Address of PD, which clients connect to; port 0 selects a free port. Default: "
+                    "Address of the PD, which clients connect to; port 0 selects a free port. Default: "
                             + PdOption.DEFAULT
                             + ".")
     private HostAndPort pdAddress;

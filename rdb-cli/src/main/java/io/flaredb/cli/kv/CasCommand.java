@@ -256,7 +256,7 @@ public final class CasCommand extends CommandGroup {
             try {
                 return OptionalLong.of(new Converters.Unsigned64().convert(text));
             } catch (TypeConversionException e) {
-                throw new TypeConversionException(e.getMessage() + " or 'any'");
+                throw new TypeConversionException(e.getMessage() + "; specify a version or 'any'");
             }
         }
     }

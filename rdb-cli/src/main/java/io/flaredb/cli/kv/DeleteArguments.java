@@ -63,7 +63,7 @@ final class DeleteArguments {
             return new SingleKey(options.decode("KEY", key));
         }
         if (!hasRange) {
-            throw usageError("specify a KEY, --prefix, --from and --to, or --all");
+            throw usageError("specify a KEY, a range (--prefix, --from or --to), or --all");
         }
         KeyRange range = rangeOptions.toRange(options);
         if (range.isEmpty() && !range.startInclusive().equals(range.endExclusive())) {
