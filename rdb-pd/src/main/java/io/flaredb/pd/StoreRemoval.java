@@ -24,13 +24,7 @@ final class StoreRemoval {
             LongPredicate isUp,
             LongPredicate hasLeader) {
         String name = "store " + Long.toUnsignedString(storeId);
-        if (!isDown.test(storeId)) {
-            throw new PlacementDriverException.StoreInUse(
-                    name
-                            + " may still be running: stop it, and retry after"
-                            + " it has missed heartbeats for 10 s while other"
-                            + " stores are up");
-        }
+        // Report replicas first: they should be moved while the store is still running.
         state.regionsOn(storeId)
                 .map(Region::getId)
                 .findFirst()
@@ -39,6 +33,13 @@ final class StoreRemoval {
                             "%s holds a replica of region %s: remove the replica first"
                                     .formatted(name, Long.toUnsignedString(region)));
                 });
+        if (!isDown.test(storeId)) {
+            throw new PlacementDriverException.StoreInUse(
+                    name
+                            + " may still be running: stop it, and retry after"
+                            + " it has missed heartbeats for 10 s while other"
+                            + " stores are up");
+        }
         state.stores().values().stream()
                 .filter(store -> store.replacedBy() == storeId)
                 .findFirst()

@@ -118,6 +118,7 @@ class StoreReplacementTest {
     void removesUnusedStoreAndNeverReusesItsId() {
         registerNew(4, "127.0.0.1:4");
         advanceWithHeartbeatsFrom(1, 2, 4);
+        assertInUse(2, "store 2 holds a replica of region 1: remove the replica first");
         assertInUse(3, "store 3 holds a replica of region 1: remove the replica first");
         assertInUse(
                 4,

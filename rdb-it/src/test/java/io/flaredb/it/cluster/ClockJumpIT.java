@@ -18,10 +18,12 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests a cluster while the wall clocks of the PD and the servers jump forward and backward. */
+@Tag("full")
 class ClockJumpIT {
     private static final int SERVERS = 3;
     private static final int LOGICAL_BITS = 18;

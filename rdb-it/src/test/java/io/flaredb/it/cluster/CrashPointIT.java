@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -20,6 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Crashes servers at injected crash points under load. After recovery, all acknowledged writes must
  * exist with their versions, batches must be atomic, and replicas must be consistent.
  */
+@Tag("full")
 class CrashPointIT {
     private static final int SERVERS = 3;
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(3);

@@ -20,6 +20,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -86,6 +87,7 @@ class DevNodesIT {
     }
 
     @Test
+    @Tag("full")
     void childrenInheritOptionsAndExitWhenParentIsKilled() {
         try (FlareProcess dev = dev("127.0.0.1:0", "--busy-poll=off")) {
             dev.awaitReady();
@@ -120,6 +122,7 @@ class DevNodesIT {
     }
 
     @Test
+    @Tag("full")
     void reportsServerThatFailsToStartAndStopsAllProcesses() throws IOException {
         String pdAddress = PortAllocator.address();
         try (ServerSocket other = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {

@@ -7,10 +7,12 @@ import io.flaredb.it.load.Load;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests recovery after all servers of a cluster are killed simultaneously under load. */
+@Tag("full")
 class FullClusterCrashIT {
     private static final int SERVERS = 3;
     private static final int ROUNDS = 2;

@@ -19,10 +19,12 @@ import java.util.concurrent.CompletableFuture;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests which operations succeed, and how the others fail, when two of three servers are down. */
+@Tag("full")
 class QuorumLossIT {
     private static final int SERVERS = 3;
 

@@ -19,6 +19,7 @@ import java.util.stream.Stream;
 import javax.imageio.ImageIO;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -88,6 +89,7 @@ class BenchIT {
     }
 
     @Test
+    @Tag("full")
     void plotsWithoutDisplayEvenIfJsonReportCannotBeWritten() throws Exception {
         Path unwritable = Files.createDirectories(directory.resolve("gone")).resolve("bench.json");
         Path plot = directory.resolve("bench.png");
@@ -140,6 +142,7 @@ class BenchIT {
     }
 
     @Test
+    @Tag("full")
     void measuresBaselinesAndComparesTheCluster() {
         ProcessResult baselines =
                 cli().run(
@@ -178,6 +181,7 @@ class BenchIT {
     }
 
     @Test
+    @Tag("full")
     void reportsFailedOperationsAndExitsWithCodeOne() {
         try (FlareProcess bench =
                 cli().start(

@@ -21,6 +21,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Smoke tests of the benchmark scripts. */
+@Tag("full")
 class BenchScriptsIT {
     private static final Path ROOT = Installation.root();
 
@@ -72,7 +73,6 @@ class BenchScriptsIT {
     }
 
     @Test
-    @Tag("full")
     void runsComparisonBenchmarkAgainstFlareDb() throws Exception {
         if (!Files.exists(ROOT.resolve("tools/compare/target/rdb-compare.jar"))) {
             Prerequisites.skipOrFail("tools/compare; build it with -Pcompare");

@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -50,6 +51,7 @@ class CorruptionIT {
 
     /** Uses a single server, so no replica can repair it. Each attempt starts from intact data. */
     @Test
+    @Tag("full")
     void neverReturnsCorruptData() throws IOException {
         log("seed=" + SEED);
         int found = 0;

@@ -18,10 +18,12 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests a three-node cluster under load while the leader's disk returns I/O errors. */
+@Tag("full")
 class DiskErrorsIT {
     private static final int SERVERS = 3;
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(10);

@@ -14,10 +14,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests a cluster in which one server's disk stalls: its syncs neither complete nor fail. */
+@Tag("full")
 class DiskStallIT {
     private static final int SERVERS = 3;
     private static final Bytes KEY = Bytes.utf8("k");

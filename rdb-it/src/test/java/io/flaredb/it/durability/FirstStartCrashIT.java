@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -26,6 +27,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  * <p>By default the test samples the syncs, using the seed {@code flaredb.it.seed}. Set the system
  * property {@code flaredb.it.everySync} to test all of them.
  */
+@Tag("full")
 class FirstStartCrashIT {
     private static final int MAX_SYNCS = 200;
     private static final boolean EVERY_SYNC = Boolean.getBoolean("flaredb.it.everySync");

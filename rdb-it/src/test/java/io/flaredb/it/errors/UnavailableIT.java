@@ -20,10 +20,12 @@ import java.nio.file.Path;
 import java.util.Arrays;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests client behaviour when a PD or store is down, paused or blocked on its disk. */
+@Tag("full")
 class UnavailableIT {
     private static final int UNAVAILABLE = 5;
     private static final int OUTCOME_UNKNOWN = 6;

@@ -11,12 +11,14 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Tests that commands and servers use the JVM's ahead-of-time class cache that the build creates.
  */
+@Tag("full")
 class AotCacheIT {
     private static final Path CACHE = Installation.root().resolve("rdb-cli/target/flaredb.aot");
 

@@ -11,10 +11,12 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests a server that runs under Java Flight Recorder. */
+@Tag("full")
 class FlightRecorderIT {
     private static final int WRITES = 2_000;
 

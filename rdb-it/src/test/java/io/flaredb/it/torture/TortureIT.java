@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Isolated;
 
@@ -23,6 +24,7 @@ import org.junit.jupiter.api.parallel.Isolated;
  * The report goes to {@code target/torture}. Use {@code scripts/torture.sh} for longer runs.
  */
 @Isolated("the faults must not be confused with CPU starvation")
+@Tag("full")
 class TortureIT {
     private static final long SEED = Long.getLong("flaredb.it.seed", System.currentTimeMillis());
 
