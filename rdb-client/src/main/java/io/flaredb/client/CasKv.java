@@ -2,6 +2,7 @@ package io.flaredb.client;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.admin.Cluster;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;

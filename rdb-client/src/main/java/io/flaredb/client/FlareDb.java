@@ -1,7 +1,9 @@
 package io.flaredb.client;
 
+import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.factory.DefaultFlareDb;
 import io.flaredb.client.factory.EmbeddedLoader;
+import io.flaredb.client.tso.Tso;
 import java.nio.file.Path;
 import java.util.Objects;
 

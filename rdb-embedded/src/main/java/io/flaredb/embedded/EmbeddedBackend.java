@@ -1,11 +1,10 @@
 package io.flaredb.embedded;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.ConsistencyReport;
-import io.flaredb.client.RegionInfo;
 import io.flaredb.client.RequestRejectedException;
-import io.flaredb.client.StoreInfo;
-import io.flaredb.client.TimestampRange;
+import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
@@ -13,6 +12,7 @@ import io.flaredb.client.retry.RetryableException;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.ClusterInfoMapper;
 import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.pd.PlacementDriver;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.server.StoreNode;

@@ -8,7 +8,7 @@ import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.RegionInfo;
+import io.flaredb.client.admin.RegionInfo;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.stream.Collectors;

@@ -4,10 +4,10 @@ import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
-import io.flaredb.client.Cluster;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.RegionInfo;
-import io.flaredb.client.StoreInfo;
+import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.StoreInfo;
 import java.util.List;
 import picocli.CommandLine.Command;
 

@@ -8,7 +8,7 @@ import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.StoreInfo;
+import io.flaredb.client.admin.StoreInfo;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.List;

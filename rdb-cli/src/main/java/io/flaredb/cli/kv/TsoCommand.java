@@ -6,8 +6,8 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.TimestampRange;
-import io.flaredb.client.Tso;
+import io.flaredb.client.tso.TimestampRange;
+import io.flaredb.client.tso.Tso;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 

@@ -1,10 +1,10 @@
 package io.flaredb.client.blocking;
 
-import io.flaredb.client.AsyncCluster;
-import io.flaredb.client.Cluster;
-import io.flaredb.client.ConsistencyReport;
-import io.flaredb.client.RegionInfo;
-import io.flaredb.client.StoreInfo;
+import io.flaredb.client.admin.AsyncCluster;
+import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.StoreInfo;
 import java.util.List;
 
 /** Implements {@link Cluster} by waiting for the futures of {@link AsyncCluster}. Thread-safe. */

@@ -1,8 +1,8 @@
 package io.flaredb.client.blocking;
 
-import io.flaredb.client.AsyncTso;
-import io.flaredb.client.TimestampRange;
-import io.flaredb.client.Tso;
+import io.flaredb.client.tso.AsyncTso;
+import io.flaredb.client.tso.TimestampRange;
+import io.flaredb.client.tso.Tso;
 
 /** Implements {@link Tso} by waiting for the futures of {@link AsyncTso}. Thread-safe. */
 public final class BlockingTsoClient implements Tso {

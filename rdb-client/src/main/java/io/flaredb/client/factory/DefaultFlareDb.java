@@ -1,11 +1,10 @@
 package io.flaredb.client.factory;
 
 import io.flaredb.client.CasKv;
-import io.flaredb.client.Cluster;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RawKv;
-import io.flaredb.client.Tso;
+import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.blocking.BlockingCasClient;
 import io.flaredb.client.blocking.BlockingClusterClient;
 import io.flaredb.client.blocking.BlockingRawClient;
@@ -21,6 +20,7 @@ import io.flaredb.client.remote.RemoteBackend;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.tso.Tso;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 

@@ -5,7 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.InvalidRequestException;
-import io.flaredb.client.Tso;
+import io.flaredb.client.tso.Tso;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;

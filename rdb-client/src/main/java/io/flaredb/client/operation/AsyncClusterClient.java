@@ -1,9 +1,9 @@
 package io.flaredb.client.operation;
 
-import io.flaredb.client.AsyncCluster;
-import io.flaredb.client.ConsistencyReport;
-import io.flaredb.client.RegionInfo;
-import io.flaredb.client.StoreInfo;
+import io.flaredb.client.admin.AsyncCluster;
+import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.spi.Backend;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

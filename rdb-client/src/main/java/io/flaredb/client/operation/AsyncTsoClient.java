@@ -1,8 +1,8 @@
 package io.flaredb.client.operation;
 
-import io.flaredb.client.AsyncTso;
-import io.flaredb.client.TimestampRange;
 import io.flaredb.client.spi.Backend;
+import io.flaredb.client.tso.AsyncTso;
+import io.flaredb.client.tso.TimestampRange;
 import java.util.concurrent.CompletableFuture;
 
 /** Validates timestamp requests and delegates them to the backend. Thread-safe. */

@@ -1,8 +1,8 @@
 package io.flaredb.client.remote;
 
-import io.flaredb.client.ConsistencyReport;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;

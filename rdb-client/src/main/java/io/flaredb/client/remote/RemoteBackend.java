@@ -1,11 +1,10 @@
 package io.flaredb.client.remote;
 
 import com.google.common.net.HostAndPort;
-import io.flaredb.client.ConsistencyReport;
 import io.flaredb.client.InvalidRequestException;
-import io.flaredb.client.RegionInfo;
-import io.flaredb.client.StoreInfo;
-import io.flaredb.client.TimestampRange;
+import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.pd.PlacementClient;
 import io.flaredb.client.pd.TimestampStream;
@@ -17,6 +16,7 @@ import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.transport.Addresses;
 import io.flaredb.client.transport.ChannelPool;
+import io.flaredb.client.tso.TimestampRange;
 import io.grpc.ChannelCredentials;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

@@ -1,12 +1,12 @@
 package io.flaredb.client.spi;
 
-import io.flaredb.client.ConsistencyReport;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.RegionInfo;
-import io.flaredb.client.StoreInfo;
-import io.flaredb.client.TimestampRange;
+import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.tso.TimestampRange;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 

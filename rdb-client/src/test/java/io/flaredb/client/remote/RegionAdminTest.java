@@ -3,9 +3,9 @@ package io.flaredb.client.remote;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.flaredb.client.ConsistencyReport;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.scripted.ReplicatedFixture;
 import io.flaredb.proto.region.GetHashResponse;
 import io.grpc.Status;

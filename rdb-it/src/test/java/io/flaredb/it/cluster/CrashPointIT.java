@@ -3,9 +3,9 @@ package io.flaredb.it.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.Cluster;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
+import io.flaredb.client.admin.Cluster;
 import io.flaredb.it.load.Load;
 import io.flaredb.storage.FailPoint;
 import java.nio.file.Path;

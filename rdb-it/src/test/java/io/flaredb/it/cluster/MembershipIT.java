@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.RegionInfo;
+import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.it.load.Load;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;

@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.ConsistencyReport;
-import io.flaredb.client.ConsistencyReport.Computed;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.RegionInfo;
+import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.ConsistencyReport.Computed;
+import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.it.process.FlareProcess;
 import java.time.Duration;
 import java.util.ArrayList;

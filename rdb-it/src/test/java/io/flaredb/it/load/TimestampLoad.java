@@ -1,8 +1,8 @@
 package io.flaredb.it.load;
 
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.TimestampRange;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.it.load.LoadReport.Kind;
 import java.util.ArrayList;
 import java.util.Comparator;

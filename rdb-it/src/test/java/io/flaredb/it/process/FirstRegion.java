@@ -1,7 +1,7 @@
 package io.flaredb.it.process;
 
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.RegionInfo;
+import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.meta.RegionEpoch;
 

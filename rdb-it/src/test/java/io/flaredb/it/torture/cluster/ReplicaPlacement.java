@@ -2,7 +2,7 @@ package io.flaredb.it.torture.cluster;
 
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.RegionInfo;
+import io.flaredb.client.admin.RegionInfo;
 import java.util.List;
 import java.util.Optional;
 

@@ -4,7 +4,7 @@ import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.FlareDbOptions;
-import io.flaredb.client.RegionInfo;
+import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.it.fault.VirtualNetwork;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.torture.TortureOptions;

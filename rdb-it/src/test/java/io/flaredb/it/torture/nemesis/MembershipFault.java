@@ -2,7 +2,7 @@ package io.flaredb.it.torture.nemesis;
 
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.RegionInfo;
+import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.it.torture.cluster.Machine;
 import io.flaredb.it.torture.cluster.ReplicaPlacement;
 import io.flaredb.it.torture.cluster.TortureCluster;

@@ -1,7 +1,7 @@
 package io.flaredb.it.torture.nemesis;
 
 import io.flaredb.client.FlareDbException;
-import io.flaredb.client.RegionInfo;
+import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.it.torture.cluster.TortureCluster;
 import java.util.List;
 import java.util.random.RandomGenerator;

@@ -2,8 +2,8 @@ package io.flaredb.it.torture.workload;
 
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.TimestampRange;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.it.torture.verdict.ProblemLog;
 import io.flaredb.it.torture.workload.OperationStats.Outcome;
 import java.util.ArrayList;

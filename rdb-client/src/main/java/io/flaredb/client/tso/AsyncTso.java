@@ -1,5 +1,6 @@
-package io.flaredb.client;
+package io.flaredb.client.tso;
 
+import io.flaredb.client.AsyncRawKv;
 import java.util.concurrent.CompletableFuture;
 
 /** The non-blocking form of {@link Tso}. Its futures behave like those of {@link AsyncRawKv}. */

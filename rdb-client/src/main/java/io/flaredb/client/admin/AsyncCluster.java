@@ -1,5 +1,6 @@
-package io.flaredb.client;
+package io.flaredb.client.admin;
 
+import io.flaredb.client.AsyncRawKv;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 

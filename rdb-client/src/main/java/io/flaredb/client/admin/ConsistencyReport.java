@@ -1,4 +1,4 @@
-package io.flaredb.client;
+package io.flaredb.client.admin;
 
 import java.util.List;
 

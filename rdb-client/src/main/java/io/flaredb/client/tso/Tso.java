@@ -1,4 +1,8 @@
-package io.flaredb.client;
+package io.flaredb.client.tso;
+
+import io.flaredb.client.CorruptionException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.RawKv;
 
 /**
  * The timestamp oracle (TSO), which issues unsigned 64-bit timestamps that strictly increase across

@@ -1,4 +1,4 @@
-package io.flaredb.client;
+package io.flaredb.client.tso;
 
 /**
  * The consecutive timestamps from {@code first} to {@link #last()}, inclusive.

@@ -1,5 +1,9 @@
-package io.flaredb.client;
+package io.flaredb.client.admin;
 
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RawKv;
+import io.flaredb.client.RequestRejectedException;
 import java.util.List;
 
 /**
