@@ -97,6 +97,9 @@ final class RocksLogOptions implements AutoCloseable {
                 .setCompressionType(CompressionType.NO_COMPRESSION)
                 .setLevel0FileNumCompactionTrigger(LEVEL_0_COMPACTION_TRIGGER)
                 .setMaxBytesForLevelBase(2 * LEVEL_0_COMPACTION_TRIGGER * memtableBytes)
+                // A compaction preallocates a whole output file even if most of its input has been
+                // deleted. With the default of 64 MiB, that could exhaust the disk reserve.
+                .setTargetFileSizeBase(memtableBytes)
                 // A compaction backlog never stalls appends. The disk reserve bounds it instead.
                 .setLevel0SlowdownWritesTrigger(Integer.MAX_VALUE)
                 .setLevel0StopWritesTrigger(Integer.MAX_VALUE)
