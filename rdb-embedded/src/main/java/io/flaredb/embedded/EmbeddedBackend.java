@@ -15,7 +15,7 @@ import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.ClusterInfoMapper;
 import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.tso.TimestampRange;
-import io.flaredb.pd.PlacementDriver;
+import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.request.RequestFailure;

@@ -8,7 +8,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.EmbeddedProvider;
-import io.flaredb.pd.PlacementDriver;
+import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreNode;

@@ -1,8 +1,8 @@
 package io.flaredb.embedded;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.pd.PlacementDriver;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;

@@ -17,7 +17,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
     public static final class InvalidRequest extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
-        InvalidRequest(String message) {
+        public InvalidRequest(String message) {
             super(message, null);
         }
     }
@@ -29,7 +29,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
     public static final class WrongCluster extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
-        WrongCluster(String message) {
+        public WrongCluster(String message) {
             super(message, null);
         }
     }
@@ -38,7 +38,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
     public static final class BootstrapMismatch extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
-        BootstrapMismatch(String message) {
+        public BootstrapMismatch(String message) {
             super(message, null);
         }
     }
@@ -50,7 +50,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
     public static final class AddressTaken extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
-        AddressTaken(String message) {
+        public AddressTaken(String message) {
             super(message, null);
         }
     }
@@ -59,7 +59,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
     public static final class StoreInUse extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
-        StoreInUse(String message) {
+        public StoreInUse(String message) {
             super(message, null);
         }
     }
@@ -68,7 +68,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
     public static final class NotFound extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
-        NotFound(String message) {
+        public NotFound(String message) {
             super(message, null);
         }
     }
@@ -79,7 +79,7 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
     public static final class Unavailable extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 
-        Unavailable(RuntimeException cause) {
+        public Unavailable(RuntimeException cause) {
             super("the placement driver cannot write: " + cause.getMessage(), cause);
         }
     }

@@ -1,6 +1,6 @@
 package io.flaredb.pd.server;
 
-import io.flaredb.pd.PlacementDriver;
+import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;

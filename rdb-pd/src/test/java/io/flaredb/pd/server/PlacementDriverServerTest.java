@@ -1,15 +1,15 @@
 package io.flaredb.pd.server;
 
-import static io.flaredb.pd.Requests.bootstrap;
-import static io.flaredb.pd.Requests.heartbeat;
-import static io.flaredb.pd.Requests.region;
-import static io.flaredb.pd.Requests.register;
-import static io.flaredb.pd.Requests.report;
+import static io.flaredb.pd.driver.Requests.bootstrap;
+import static io.flaredb.pd.driver.Requests.heartbeat;
+import static io.flaredb.pd.driver.Requests.region;
+import static io.flaredb.pd.driver.Requests.register;
+import static io.flaredb.pd.driver.Requests.report;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.flaredb.pd.PlacementDriver;
+import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetRegionRequest;

@@ -10,7 +10,7 @@ import io.flaredb.fuzz.rpc.RaftRpcTarget;
 import io.flaredb.fuzz.rpc.RegionRpcTarget;
 import io.flaredb.fuzz.rpc.StoreAdminRpcTarget;
 import io.flaredb.kv.session.SessionsTarget;
-import io.flaredb.pd.PdMetadataTarget;
+import io.flaredb.pd.driver.PdMetadataTarget;
 import io.flaredb.raft.snapshot.RaftStateTarget;
 import io.flaredb.raft.snapshot.SnapshotStreamTarget;
 import io.flaredb.storage.raftlog.rocksdb.RocksLogTarget;

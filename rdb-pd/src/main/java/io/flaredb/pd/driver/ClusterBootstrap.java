@@ -1,7 +1,11 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
 import com.google.protobuf.ByteString;
-import io.flaredb.pd.MetadataStore.Change;
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.metadata.MetadataStore;
+import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;

@@ -1,5 +1,6 @@
-package io.flaredb.pd;
+package io.flaredb.pd.metadata;
 
+import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.tso.HighWaterMarkStore;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
@@ -20,7 +21,7 @@ import java.util.function.Function;
  * it is durable. Entries use the storage engine's regular write path as writes of region 0, so the
  * metadata can later be replicated like a region.
  */
-final class MetadataStore implements HighWaterMarkStore {
+public final class MetadataStore implements HighWaterMarkStore {
     /**
      * The result of a decision.
      *
@@ -28,7 +29,7 @@ final class MetadataStore implements HighWaterMarkStore {
      * @param records the entries that must be durable before {@code next} is published; may be
      *     empty
      */
-    record Change(ClusterState next, List<RawEntry> records) {}
+    public record Change(ClusterState next, List<RawEntry> records) {}
 
     private final StorageEngine engine;
     private final Consumer<Throwable> onFatal;
@@ -50,14 +51,14 @@ final class MetadataStore implements HighWaterMarkStore {
      *
      * @param onFatal called when corruption is detected; no further writes are possible after that
      */
-    MetadataStore(StorageEngine engine, Consumer<Throwable> onFatal) {
+    public MetadataStore(StorageEngine engine, Consumer<Throwable> onFatal) {
         this.engine = engine;
         this.onFatal = onFatal;
         this.state = MetadataCodec.load(engine);
     }
 
     /** Returns the latest durable state without blocking. */
-    ClusterState current() {
+    public ClusterState current() {
         return state;
     }
 
@@ -71,7 +72,7 @@ final class MetadataStore implements HighWaterMarkStore {
      * @throws PlacementDriverException.Unavailable if the write fails
      * @throws PlacementDriverException.InvalidRequest if an entry is too large
      */
-    ClusterState change(Function<ClusterState, Change> decision) {
+    public ClusterState change(Function<ClusterState, Change> decision) {
         writeLock.lock();
         try (StorageBatch batch = engine.newBatch(RegionId.STORE)) {
             if (needsReload) {

@@ -1,4 +1,4 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.time.Duration;

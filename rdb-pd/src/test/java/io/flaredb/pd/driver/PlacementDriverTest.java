@@ -1,13 +1,14 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
-import static io.flaredb.pd.Requests.bootstrap;
-import static io.flaredb.pd.Requests.heartbeat;
-import static io.flaredb.pd.Requests.region;
-import static io.flaredb.pd.Requests.register;
+import static io.flaredb.pd.driver.Requests.bootstrap;
+import static io.flaredb.pd.driver.Requests.heartbeat;
+import static io.flaredb.pd.driver.Requests.region;
+import static io.flaredb.pd.driver.Requests.register;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.rpc.ServerEnvironment;

@@ -1,6 +1,7 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
 import com.google.protobuf.MessageLite;
+import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.StoreStats;

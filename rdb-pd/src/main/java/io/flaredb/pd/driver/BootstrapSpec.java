@@ -1,8 +1,9 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.pd.PlacementDriverException;
 import java.util.List;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;

@@ -1,4 +1,4 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionRoute;

@@ -1,14 +1,18 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
-import static io.flaredb.pd.Requests.bootstrap;
-import static io.flaredb.pd.Requests.region;
-import static io.flaredb.pd.Requests.register;
+import static io.flaredb.pd.driver.Requests.bootstrap;
+import static io.flaredb.pd.driver.Requests.region;
+import static io.flaredb.pd.driver.Requests.register;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;

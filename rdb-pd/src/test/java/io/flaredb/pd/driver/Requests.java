@@ -1,4 +1,4 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.proto.meta.Peer;

@@ -1,5 +1,7 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRoute;
 import java.util.function.LongPredicate;

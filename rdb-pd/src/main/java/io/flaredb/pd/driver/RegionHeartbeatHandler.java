@@ -1,7 +1,10 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.pd.MetadataStore.Change;
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;

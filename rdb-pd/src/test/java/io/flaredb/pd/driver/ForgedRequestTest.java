@@ -1,16 +1,19 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
-import static io.flaredb.pd.Requests.bootstrap;
-import static io.flaredb.pd.Requests.heartbeat;
-import static io.flaredb.pd.Requests.region;
-import static io.flaredb.pd.Requests.register;
-import static io.flaredb.pd.Requests.report;
+import static io.flaredb.pd.driver.Requests.bootstrap;
+import static io.flaredb.pd.driver.Requests.heartbeat;
+import static io.flaredb.pd.driver.Requests.region;
+import static io.flaredb.pd.driver.Requests.register;
+import static io.flaredb.pd.driver.Requests.report;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnknownFieldSet;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.tso.TimestampOracle;
 import io.flaredb.pd.tso.TimestampRateLimiter;
 import io.flaredb.pd.tso.TimestampsUnavailableException;

@@ -1,4 +1,4 @@
-package io.flaredb.pd;
+package io.flaredb.pd.metadata;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
@@ -34,8 +34,8 @@ import org.jspecify.annotations.Nullable;
  * <p>The cluster ID is stored in the data directory's identity. The "bootstrap" entry that earlier
  * versions wrote is ignored.
  */
-final class MetadataCodec {
-    static final Bytes TSO_HIGH_WATER_MARK = Bytes.utf8("tso-bound");
+public final class MetadataCodec {
+    public static final Bytes TSO_HIGH_WATER_MARK = Bytes.utf8("tso-bound");
 
     private static final Bytes LEGACY_BOOTSTRAP = Bytes.utf8("bootstrap");
     private static final Bytes NEXT_PEER_ID = Bytes.utf8("next-peer-id");
@@ -48,24 +48,24 @@ final class MetadataCodec {
 
     private MetadataCodec() {}
 
-    static RawEntry nextPeerId(long id) {
+    public static RawEntry nextPeerId(long id) {
         return new RawEntry(NEXT_PEER_ID, u64(id));
     }
 
-    static RawEntry nextStoreId(long id) {
+    public static RawEntry nextStoreId(long id) {
         return new RawEntry(NEXT_STORE_ID, u64(id));
     }
 
-    static RawEntry tsoHighWaterMark(long bound) {
+    public static RawEntry tsoHighWaterMark(long bound) {
         return new RawEntry(TSO_HIGH_WATER_MARK, u64(bound));
     }
 
-    static RawEntry region(RegionRoute route) {
+    public static RawEntry region(RegionRoute route) {
         return new RawEntry(
                 keyWithId(REGION, route.getRegion().getId()), Bytes.wrap(route.toByteArray()));
     }
 
-    static RawEntry store(StoreRecord store) {
+    public static RawEntry store(StoreRecord store) {
         byte[] status =
                 StoreStatus.newBuilder()
                         .setStore(store.descriptor())
@@ -84,11 +84,11 @@ final class MetadataCodec {
     }
 
     /** Returns the tombstone of a removed store: an entry with an empty value. */
-    static RawEntry removedStore(long id) {
+    public static RawEntry removedStore(long id) {
         return new RawEntry(keyWithId(STORE, id), Bytes.EMPTY);
     }
 
-    static long readU64(Bytes key, Bytes value) {
+    public static long readU64(Bytes key, Bytes value) {
         if (value.size() != Long.BYTES) {
             throw malformed(key, null);
         }
@@ -100,7 +100,7 @@ final class MetadataCodec {
      *
      * @throws IllegalStateException if an entry has an unknown key or a malformed value
      */
-    static ClusterState load(StorageEngine engine) {
+    public static ClusterState load(StorageEngine engine) {
         StateBuilder builder = new StateBuilder();
         KeyRange rest = KeyRange.ALL;
         for (; ; ) {

@@ -1,4 +1,4 @@
-package io.flaredb.pd;
+package io.flaredb.pd.metadata;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
@@ -25,22 +25,22 @@ import org.jspecify.annotations.Nullable;
  * @param stores the stores by ID, in unsigned order
  * @param regions the routes by start key, without store addresses; empty before bootstrap
  */
-record ClusterState(
+public record ClusterState(
         long nextStoreId,
         long nextPeerId,
         NavigableMap<Long, StoreRecord> stores,
         NavigableMap<Bytes, RegionRoute> regions) {
 
     /** Returns whether the initial regions have been created. */
-    boolean isBootstrapped() {
+    public boolean isBootstrapped() {
         return !regions.isEmpty();
     }
 
-    @Nullable StoreRecord storeOf(UUID uuid) {
+    public @Nullable StoreRecord storeOf(UUID uuid) {
         return first(stores.values().stream().filter(store -> store.uuid().equals(uuid)));
     }
 
-    @Nullable StoreRecord storeAt(String address) {
+    public @Nullable StoreRecord storeAt(String address) {
         return first(stores.values().stream().filter(store -> store.address().equals(address)));
     }
 
@@ -48,7 +48,7 @@ record ClusterState(
      * Returns the stored route with this region's ID. Avoids a linear search if the start key is
      * unchanged.
      */
-    @Nullable RegionRoute findRoute(Region region) {
+    public @Nullable RegionRoute findRoute(Region region) {
         RegionRoute atStartKey = regions.get(rangeOf(region).startInclusive());
         return atStartKey != null && atStartKey.getRegion().getId() == region.getId()
                 ? atStartKey
@@ -58,14 +58,14 @@ record ClusterState(
     }
 
     /** Returns whether this ID was allocated to a store that has since been removed. */
-    boolean wasRemoved(long storeId) {
+    public boolean wasRemoved(long storeId) {
         return storeId != 0
                 && !stores.containsKey(storeId)
                 && Long.compareUnsigned(storeId, nextStoreId) < 0;
     }
 
     /** Returns the regions that have a peer on the store, in key order. */
-    Stream<Region> regionsOn(long storeId) {
+    public Stream<Region> regionsOn(long storeId) {
         return regions.values().stream()
                 .map(RegionRoute::getRegion)
                 .filter(region ->
@@ -73,7 +73,7 @@ record ClusterState(
                                 .anyMatch(peer -> peer.getStoreId() == storeId));
     }
 
-    @Nullable RegionRoute regionOf(Bytes key) {
+    public @Nullable RegionRoute regionOf(Bytes key) {
         var entry = regions.floorEntry(key);
         return entry != null && rangeOf(entry.getValue().getRegion()).contains(key)
                 ? entry.getValue()
@@ -81,7 +81,7 @@ record ClusterState(
     }
 
     /** Returns the regions that overlap the range, in key order. */
-    Stream<RegionRoute> regionsIn(KeyRange range) {
+    public Stream<RegionRoute> regionsIn(KeyRange range) {
         if (range.isEmpty()) {
             return Stream.empty();
         }
@@ -93,7 +93,7 @@ record ClusterState(
                 .takeWhile(route -> !rangeOf(route.getRegion()).intersect(range).isEmpty());
     }
 
-    ClusterState withStore(StoreRecord store) {
+    public ClusterState withStore(StoreRecord store) {
         NavigableMap<Long, StoreRecord> changed = new TreeMap<>(stores);
         changed.put(store.id(), store);
         boolean isNew = store.id() == nextStoreId;
@@ -102,13 +102,13 @@ record ClusterState(
     }
 
     /** Removes a store. Its ID is never reused. */
-    ClusterState withoutStore(long id) {
+    public ClusterState withoutStore(long id) {
         NavigableMap<Long, StoreRecord> changed = new TreeMap<>(stores);
         changed.remove(id);
         return new ClusterState(nextStoreId, nextPeerId, changed, regions);
     }
 
-    ClusterState withRegion(RegionRoute route) {
+    public ClusterState withRegion(RegionRoute route) {
         NavigableMap<Bytes, RegionRoute> changed = new TreeMap<>(regions);
         RegionRoute before = findRoute(route.getRegion());
         if (before != null) {
@@ -119,14 +119,14 @@ record ClusterState(
                 nextStoreId, nextPeerIdAfter(nextPeerId, List.of(route)), stores, changed);
     }
 
-    ClusterState withInitialRegions(List<RegionRoute> routes) {
+    public ClusterState withInitialRegions(List<RegionRoute> routes) {
         NavigableMap<Bytes, RegionRoute> first = new TreeMap<>();
         routes.forEach(route -> first.put(startOf(route), route));
         return new ClusterState(nextStoreId, nextPeerIdAfter(nextPeerId, routes), stores, first);
     }
 
     /** Allocates a peer ID: the returned state's {@link #nextPeerId} minus one. */
-    ClusterState withPeerIdAllocated() {
+    public ClusterState withPeerIdAllocated() {
         return new ClusterState(nextStoreId, nextPeerId + 1, stores, regions);
     }
 
@@ -134,7 +134,7 @@ record ClusterState(
      * Returns the smallest ID that is at least {@code nextPeerId} and greater than every peer ID in
      * the routes.
      */
-    static long nextPeerIdAfter(long nextPeerId, Collection<RegionRoute> routes) {
+    public static long nextPeerIdAfter(long nextPeerId, Collection<RegionRoute> routes) {
         long next = nextPeerId;
         for (RegionRoute route : routes) {
             for (Peer peer : route.getRegion().getPeersList()) {
@@ -146,11 +146,11 @@ record ClusterState(
         return next;
     }
 
-    static Bytes startOf(RegionRoute route) {
+    public static Bytes startOf(RegionRoute route) {
         return rangeOf(route.getRegion()).startInclusive();
     }
 
-    static KeyRange rangeOf(Region region) {
+    public static KeyRange rangeOf(Region region) {
         return new KeyRange(
                 Bytes.wrap(region.getStartKey().toByteArray()),
                 Bytes.wrap(region.getEndKey().toByteArray()));

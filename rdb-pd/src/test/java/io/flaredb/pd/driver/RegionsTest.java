@@ -1,14 +1,15 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
-import static io.flaredb.pd.Requests.bootstrap;
-import static io.flaredb.pd.Requests.region;
-import static io.flaredb.pd.Requests.register;
-import static io.flaredb.pd.Requests.report;
+import static io.flaredb.pd.driver.Requests.bootstrap;
+import static io.flaredb.pd.driver.Requests.region;
+import static io.flaredb.pd.driver.Requests.register;
+import static io.flaredb.pd.driver.Requests.report;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;

@@ -1,4 +1,4 @@
-package io.flaredb.pd;
+package io.flaredb.pd.metadata;
 
 import io.flaredb.proto.meta.Store;
 import io.flaredb.proto.pd.StoreStats;
@@ -17,7 +17,7 @@ import java.util.UUID;
  * @param replacedBy the ID of the store that receives this store's peers, or 0
  * @param incarnation identifies the process that registered last, or 0 if not reported
  */
-record StoreRecord(
+public record StoreRecord(
         long id,
         UUID uuid,
         String address,
@@ -27,7 +27,7 @@ record StoreRecord(
         long incarnation) {
 
     /** Creates the record of a new store. */
-    StoreRecord(long id, UUID uuid, String address, long lastHeartbeatMillis) {
+    public StoreRecord(long id, UUID uuid, String address, long lastHeartbeatMillis) {
         this(id, uuid, address, lastHeartbeatMillis, StoreStats.getDefaultInstance(), 0, 0);
     }
 
@@ -38,7 +38,7 @@ record StoreRecord(
      * @param logPosition the reported log position, or 0 if not reported; it decreases only when
      *     data loss was allowed
      */
-    StoreRecord registered(
+    public StoreRecord registered(
             String newAddress, long nowMillis, long newIncarnation, long logPosition) {
         StoreStats known =
                 logPosition == 0 ? stats : stats.toBuilder().setLogPosition(logPosition).build();
@@ -48,7 +48,7 @@ record StoreRecord(
     /**
      * Returns whether a heartbeat has reported statistics. Registration sets only the log position.
      */
-    boolean hasStats() {
+    public boolean hasStats() {
         return !stats.toBuilder()
                 .clearLogPosition()
                 .build()
@@ -59,7 +59,7 @@ record StoreRecord(
      * Returns the record after a heartbeat. The log position never decreases, because heartbeats
      * can be reordered.
      */
-    StoreRecord withHeartbeat(StoreStats newStats, long nowMillis) {
+    public StoreRecord withHeartbeat(StoreStats newStats, long nowMillis) {
         long known = stats.getLogPosition();
         StoreStats next =
                 Long.compareUnsigned(newStats.getLogPosition(), known) < 0
@@ -71,12 +71,12 @@ record StoreRecord(
     /**
      * Returns the record after another store has taken over the address and, optionally, the peers.
      */
-    StoreRecord displaced(long newReplacedBy) {
+    public StoreRecord displaced(long newReplacedBy) {
         return new StoreRecord(
                 id, uuid, "", lastHeartbeatMillis, stats, newReplacedBy, incarnation);
     }
 
-    Store descriptor() {
+    public Store descriptor() {
         return Store.newBuilder().setId(id).setAddress(address).build();
     }
 }

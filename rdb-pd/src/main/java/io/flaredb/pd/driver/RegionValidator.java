@@ -1,6 +1,8 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import java.util.HashSet;

@@ -1,10 +1,15 @@
-package io.flaredb.pd;
+package io.flaredb.pd.driver;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.flaredb.pd.MetadataStore.Change;
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.metadata.MetadataStore;
+import io.flaredb.pd.metadata.MetadataStore.Change;
+import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.engine.StorageEngine;
 import java.nio.file.Path;
