@@ -151,6 +151,7 @@ public final class StoreNode implements AutoCloseable {
                                 .setAddress(address)
                                 .setLogPosition(engine.replicas().durableLogPosition())
                                 .setAllowDataLoss(options.allowDataLoss())
+                                .putAllLabels(options.labels())
                                 .setIncarnation(incarnation)
                                 .build());
         StoreIdentity joined =

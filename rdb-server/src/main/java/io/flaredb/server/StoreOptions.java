@@ -1,10 +1,12 @@
 package io.flaredb.server;
 
+import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.request.Authorizer;
 import io.flaredb.storage.StorageOptions;
 import java.time.Duration;
+import java.util.Map;
 import java.util.function.Consumer;
 
 /**
@@ -26,6 +28,7 @@ import java.util.function.Consumer;
  * @param joinTimeout how long a starting store waits for the placement driver
  * @param allowDataLoss whether the store starts even though its data directory has been rolled
  *     back. It may then have lost votes and acknowledged writes.
+ * @param labels describe where the store runs; see {@link StoreLabels}
  * @param readLimits the thread and memory limits for reads
  * @param authorizer decides which keys a caller may access; the default allows everything
  * @param environment the clock, metrics registry and credentials
@@ -40,6 +43,7 @@ public record StoreOptions(
         Duration heartbeatInterval,
         Duration joinTimeout,
         boolean allowDataLoss,
+        Map<String, String> labels,
         ReadLimits readLimits,
         Authorizer authorizer,
         ServerEnvironment environment) {
@@ -48,6 +52,7 @@ public record StoreOptions(
         checkRange("session-ttl", sessionTtl, "1 s and 1 day", 1_000, 86_400_000);
         checkRange("election-timeout", electionTimeout, "100 ms and 60 s", 100, 60_000);
         checkRange("heartbeat-interval", heartbeatInterval, "100 ms and 1 min", 100, 60_000);
+        labels = StoreLabels.copyOf(labels);
     }
 
     private static void checkRange(
@@ -70,6 +75,7 @@ public record StoreOptions(
                 Duration.ofSeconds(2),
                 Duration.ofSeconds(30),
                 false,
+                Map.of(),
                 ReadLimits.DEFAULT,
                 Authorizer.ALLOW_ALL,
                 ServerEnvironment.DEFAULT);
@@ -111,6 +117,10 @@ public record StoreOptions(
         return with(draft -> draft.allowDataLoss = value);
     }
 
+    public StoreOptions withLabels(Map<String, String> value) {
+        return with(draft -> draft.labels = value);
+    }
+
     public StoreOptions withReadLimits(ReadLimits value) {
         return with(draft -> draft.readLimits = value);
     }
@@ -140,6 +150,7 @@ public record StoreOptions(
         private Duration heartbeatInterval;
         private Duration joinTimeout;
         private boolean allowDataLoss;
+        private Map<String, String> labels;
         private ReadLimits readLimits;
         private Authorizer authorizer;
         private ServerEnvironment environment;
@@ -154,6 +165,7 @@ public record StoreOptions(
             heartbeatInterval = from.heartbeatInterval;
             joinTimeout = from.joinTimeout;
             allowDataLoss = from.allowDataLoss;
+            labels = from.labels;
             readLimits = from.readLimits;
             authorizer = from.authorizer;
             environment = from.environment;
@@ -170,6 +182,7 @@ public record StoreOptions(
                     heartbeatInterval,
                     joinTimeout,
                     allowDataLoss,
+                    labels,
                     readLimits,
                     authorizer,
                     environment);

@@ -9,10 +9,12 @@ import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.StoreInfo;
+import io.flaredb.proto.label.StoreLabels;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -40,7 +42,9 @@ public final class StoreCommand extends CommandGroup {
             @Nullable Long availableBytes,
             @Nullable Long usedBytes,
             @Nullable Integer regionCount,
-            @Nullable Boolean writable) {}
+            @Nullable Boolean writable,
+            String lifecycle,
+            Map<String, String> labels) {}
 
     @Command(name = "list", description = "List all stores.")
     static final class ListStores extends ClientCommand {
@@ -94,11 +98,14 @@ public final class StoreCommand extends CommandGroup {
                 stats.map(StoreInfo.Stats::availableBytes).orElse(null),
                 stats.map(StoreInfo.Stats::usedBytes).orElse(null),
                 stats.map(StoreInfo.Stats::regionCount).orElse(null),
-                stats.map(StoreInfo.Stats::writable).orElse(null));
+                stats.map(StoreInfo.Stats::writable).orElse(null),
+                name(store.lifecycle()),
+                store.labels());
     }
 
     static void table(List<StoreInfo> stores, Output output) {
-        Table table = new Table("STORE", "ADDRESS", "STATE", "REGIONS", "USED", "AVAILABLE");
+        Table table =
+                new Table("STORE", "ADDRESS", "STATE", "REGIONS", "USED", "AVAILABLE", "LABELS");
         for (StoreInfo store : stores) {
             List<String> row = new ArrayList<>();
             row.add(Long.toUnsignedString(store.id()));
@@ -108,17 +115,22 @@ public final class StoreCommand extends CommandGroup {
             row.add(stats.map(s -> String.valueOf(s.regionCount())).orElse("-"));
             row.add(stats.map(s -> Table.size(s.usedBytes())).orElse("-"));
             row.add(stats.map(s -> Table.size(s.availableBytes())).orElse("-"));
+            row.add(store.labels().isEmpty() ? "-" : StoreLabels.format(store.labels()));
             table.add(row);
         }
         table.lines().forEach(output::line);
     }
 
     private static String state(StoreInfo store) {
+        if (store.lifecycle() != StoreInfo.Lifecycle.ACTIVE) {
+            return name(store.lifecycle())
+                    + (store.state() == StoreInfo.State.UP ? "" : " (" + name(store.state()) + ")");
+        }
         boolean readOnly = store.stats().isPresent() && !store.stats().get().writable();
         return name(store.state()) + (readOnly ? " (read-only)" : "");
     }
 
-    private static String name(StoreInfo.State state) {
-        return state.name().toLowerCase(Locale.ROOT);
+    private static String name(Enum<?> constant) {
+        return constant.name().toLowerCase(Locale.ROOT);
     }
 }

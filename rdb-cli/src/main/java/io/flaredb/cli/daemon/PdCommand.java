@@ -4,12 +4,14 @@ import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.HostAndPort;
 import java.nio.file.Path;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** Implements {@code flaredb pd}, which runs the placement driver. */
@@ -39,6 +41,8 @@ public final class PdCommand extends DaemonCommand {
                             + ".")
     private HostAndPort address;
 
+    @Mixin private StoreDownTimeOption storeDownTime;
+
     @Override
     protected ExitCode serve(CliEnvironment environment) {
         Daemon daemon = new Daemon();
@@ -51,6 +55,7 @@ public final class PdCommand extends DaemonCommand {
                 PlacementDriverServer.start(
                         address,
                         dataDir,
+                        storeDownTime.applyTo(PdOptions.defaults()),
                         serverEnvironment(DescriptorBudget.Servers.PD),
                         daemon::fail);
         return new Daemon.Servers(

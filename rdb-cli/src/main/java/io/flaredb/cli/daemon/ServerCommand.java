@@ -46,6 +46,8 @@ public final class ServerCommand extends DaemonCommand {
     private HostAndPort address;
 
     @Mixin private PdOption pd;
+    @Mixin private LabelsOption labels;
+
     @Mixin private StorageFlags storageFlags;
 
     @Option(
@@ -100,7 +102,8 @@ public final class ServerCommand extends DaemonCommand {
                                         new InitialRegions(
                                                 initialReplicas, initialRegions.splitKeys())));
         StoreServer server =
-                StoreServer.start(dataDir, address, placementDriver, options, daemon::fail);
+                StoreServer.start(
+                        dataDir, address, placementDriver, labels.applyTo(options), daemon::fail);
         StoreIdentity identity = server.node().assignedIdentity();
         return new Daemon.Servers(
                 "flaredb server ready: "

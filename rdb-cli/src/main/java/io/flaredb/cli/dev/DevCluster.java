@@ -56,10 +56,11 @@ final class DevCluster implements AutoCloseable {
             CliEnvironment environment,
             HostAndPort address,
             Path dataDir,
+            List<String> pdArguments,
             List<String> commonArguments) {
         this.environment = environment;
         this.commonArguments = commonArguments;
-        pd = start("pd", "pd", address, dataDir, List.of());
+        pd = start("pd", "pd", address, dataDir, pdArguments);
         try {
             awaitReady(pd.ready());
         } catch (RuntimeException e) {

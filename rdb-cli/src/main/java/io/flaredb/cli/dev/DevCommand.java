@@ -9,8 +9,10 @@ import io.flaredb.cli.daemon.InitialRegionsOption;
 import io.flaredb.cli.daemon.ReplicationOptions;
 import io.flaredb.cli.daemon.ServerCommand;
 import io.flaredb.cli.daemon.StorageFlags;
+import io.flaredb.cli.daemon.StoreDownTimeOption;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
@@ -86,6 +88,8 @@ public final class DevCommand extends DaemonCommand {
     @Mixin private InitialRegionsOption initialRegions;
     @Mixin private ReplicationOptions replication;
 
+    @Mixin private StoreDownTimeOption storeDownTime;
+
     @Override
     protected ExitCode serve(CliEnvironment environment) {
         DevDirectory directory = new DevDirectory(dataDir);
@@ -120,7 +124,12 @@ public final class DevCommand extends DaemonCommand {
                                 .withInitialRegions(
                                         new InitialRegions(1, initialRegions.splitKeys())));
         PlacementDriverServer pd =
-                PlacementDriverServer.start(pdAddress, directory.pd(), environment, daemon::fail);
+                PlacementDriverServer.start(
+                        pdAddress,
+                        directory.pd(),
+                        storeDownTime.applyTo(PdOptions.defaults()),
+                        environment,
+                        daemon::fail);
         StoreServer store;
         try {
             directory.checkStoreExists(pd.hasStores());
@@ -149,7 +158,12 @@ public final class DevCommand extends DaemonCommand {
     private Daemon.Servers startProcesses(
             CliEnvironment environment, DevDirectory directory, Daemon daemon) {
         DevCluster cluster =
-                new DevCluster(environment, pdAddress, directory.pd(), arguments(environment));
+                new DevCluster(
+                        environment,
+                        pdAddress,
+                        directory.pd(),
+                        storeDownTime.arguments(),
+                        arguments(environment));
         try {
             for (int i = 0; i < nodes; i++) {
                 cluster.startStore(storeAddress(i), directory.store(i + 1), storeArguments());

@@ -1,6 +1,7 @@
 package io.flaredb.client.admin;
 
 import java.time.Instant;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 
@@ -15,6 +16,8 @@ import java.util.OptionalLong;
  * @param stats the statistics from the last heartbeat, or empty if there has been none
  * @param replacedBy the ID of the store that replaced this one while it was unavailable and takes
  *     over its replicas, or empty
+ * @param lifecycle whether the store is being decommissioned
+ * @param labels the labels with which the store was started, ordered by key
  */
 public record StoreInfo(
         long id,
@@ -22,15 +25,37 @@ public record StoreInfo(
         State state,
         Optional<Instant> lastHeartbeat,
         Optional<Stats> stats,
-        OptionalLong replacedBy) {
+        OptionalLong replacedBy,
+        Lifecycle lifecycle,
+        Map<String, String> labels) {
 
     /** The liveness of a store, derived from its heartbeats. */
     public enum State {
-        /** The store has sent a heartbeat in the last 10 seconds. */
+        /**
+         * The store has sent a heartbeat in the last 10 seconds. That time is shorter if the
+         * placement driver's {@code --max-store-down-time} is below 20 seconds.
+         */
         UP,
-        /** The store has sent no heartbeat for more than 10 seconds. */
+        /** The store has sent no recent heartbeat. It keeps its replicas. */
         DISCONNECTED,
+        /**
+         * The store has sent no heartbeat for {@code --max-store-down-time}. Its replicas are
+         * rebuilt on other stores.
+         */
+        DOWN,
         /** This version of the client does not recognize the state. */
+        UNKNOWN
+    }
+
+    /** Whether a store is being taken out of the cluster. This is independent of its state. */
+    public enum Lifecycle {
+        /** The store may receive replicas. */
+        ACTIVE,
+        /** The store receives no new replicas, and its replicas are being moved to other stores. */
+        DECOMMISSIONING,
+        /** The store has no replicas and never receives one again. It can be stopped. */
+        DECOMMISSIONED,
+        /** This version of the client does not recognize the lifecycle. */
         UNKNOWN
     }
 

@@ -9,13 +9,16 @@ import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.proto.pd.StoreStatus;
 import java.time.Instant;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.TreeMap;
 
 /** Converts the placement driver's protobuf messages into the records of the API. */
 public final class ClusterInfoMapper {
@@ -33,13 +36,25 @@ public final class ClusterInfoMapper {
                 status.hasStats() ? Optional.of(stats(status.getStats())) : Optional.empty(),
                 status.getReplacedBy() == 0
                         ? OptionalLong.empty()
-                        : OptionalLong.of(status.getReplacedBy()));
+                        : OptionalLong.of(status.getReplacedBy()),
+                lifecycle(status.getLifecycle()),
+                Collections.unmodifiableMap(new TreeMap<>(status.getLabelsMap())));
+    }
+
+    private static StoreInfo.Lifecycle lifecycle(StoreLifecycle lifecycle) {
+        return switch (lifecycle) {
+            case STORE_LIFECYCLE_ACTIVE -> StoreInfo.Lifecycle.ACTIVE;
+            case STORE_LIFECYCLE_DECOMMISSIONING -> StoreInfo.Lifecycle.DECOMMISSIONING;
+            case STORE_LIFECYCLE_DECOMMISSIONED -> StoreInfo.Lifecycle.DECOMMISSIONED;
+            case UNRECOGNIZED -> StoreInfo.Lifecycle.UNKNOWN;
+        };
     }
 
     private static StoreInfo.State state(StoreState state) {
         return switch (state) {
             case STORE_STATE_UP -> StoreInfo.State.UP;
             case STORE_STATE_DISCONNECTED -> StoreInfo.State.DISCONNECTED;
+            case STORE_STATE_DOWN -> StoreInfo.State.DOWN;
             case STORE_STATE_UNSPECIFIED, UNRECOGNIZED -> StoreInfo.State.UNKNOWN;
         };
     }

@@ -17,8 +17,8 @@ import org.jspecify.annotations.Nullable;
 record BootstrapSpec(int replicas, List<ByteString> splitKeys) {
     private static final int MAX_REPLICAS = 7;
 
-    /** All initial regions and the next peer ID must fit into one write batch. */
-    private static final int MAX_SPLIT_KEYS = SizeLimits.MAX_BATCH_ENTRIES - 2;
+    /** All initial regions, the next peer ID and the settings must fit into one write batch. */
+    private static final int MAX_SPLIT_KEYS = SizeLimits.MAX_BATCH_ENTRIES - 3;
 
     /** Keeps the response, which has each key twice, below gRPC's default limit of 4 MiB. */
     private static final int MAX_SPLIT_KEY_BYTES = 1024 * 1024;

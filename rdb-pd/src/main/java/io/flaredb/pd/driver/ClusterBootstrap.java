@@ -10,6 +10,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.BootstrapRequest;
+import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.storage.RawEntry;
 import java.util.ArrayList;
@@ -77,9 +78,11 @@ final class ClusterBootstrap {
                         layout,
                         waiting.keySet().stream().limit(layout.replicas()).toList(),
                         state.nextPeerId());
-        ClusterState next = state.withInitialRegions(routes);
+        ClusterConfig config = state.config().toBuilder().setReplicas(layout.replicas()).build();
+        ClusterState next = state.withInitialRegions(routes).withConfig(config);
         List<RawEntry> records = new ArrayList<>();
         records.add(MetadataCodec.nextPeerId(next.nextPeerId()));
+        records.add(MetadataCodec.config(config));
         routes.forEach(route -> records.add(MetadataCodec.region(route)));
         return new Change(next, records);
     }

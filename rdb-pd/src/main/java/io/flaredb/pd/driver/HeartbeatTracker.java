@@ -72,6 +72,23 @@ final class HeartbeatTracker {
         return hasTimedOut(activeSince) && (lastHeartbeat == null || hasTimedOut(lastHeartbeat));
     }
 
+    /**
+     * Returns the time since the store's last heartbeat, or since this process last became active
+     * if that is shorter. This call does not count as activity, so a timer may make it.
+     */
+    synchronized long unresponsiveNanos(long storeId) {
+        long now = nanoClock.getAsLong();
+        return Math.min(
+                now - activeSinceNanos,
+                now - lastHeartbeatNanos.getOrDefault(storeId, activeSinceNanos));
+    }
+
+    /** Returns whether the store has sent a heartbeat within a time other than the timeout. */
+    boolean isUp(long storeId, long withinNanos) {
+        Long lastHeartbeat = lastHeartbeatNanos.get(storeId);
+        return lastHeartbeat != null && nanoClock.getAsLong() - lastHeartbeat <= withinNanos;
+    }
+
     private boolean hasTimedOut(long startNanos) {
         return nanoClock.getAsLong() - startNanos > timeoutNanos;
     }

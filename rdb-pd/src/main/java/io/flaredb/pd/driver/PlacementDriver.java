@@ -2,6 +2,7 @@ package io.flaredb.pd.driver;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
@@ -21,7 +22,6 @@ import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
-import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.ServerEnvironment;
@@ -75,6 +75,7 @@ public final class PlacementDriver implements AutoCloseable {
     private final long clusterId;
     private final MetadataStore state;
     private final HeartbeatTracker liveness;
+    private final StoreMonitor storeMonitor;
     private final HeartbeatTracker waiting; // stores waiting for bootstrap
     private final RegionStatsCache regionStats;
     private final ClusterBootstrap bootstrap;
@@ -85,6 +86,7 @@ public final class PlacementDriver implements AutoCloseable {
 
     private PlacementDriver(
             ServerEnvironment environment,
+            PdOptions options,
             StorageEngine engine,
             long clusterId,
             MetadataStore state,
@@ -94,6 +96,8 @@ public final class PlacementDriver implements AutoCloseable {
         this.clusterId = clusterId;
         this.state = state;
         this.liveness = new HeartbeatTracker(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
+        this.storeMonitor =
+                new StoreMonitor(liveness, HEARTBEAT_TIMEOUT, options.maxStoreDownTime());
         this.waiting = new HeartbeatTracker(environment.clock()::nanoTime, BOOTSTRAP_WAIT_TIMEOUT);
         this.regionStats = new RegionStatsCache(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.bootstrap = new ClusterBootstrap(waiting::isUp);
@@ -116,13 +120,23 @@ public final class PlacementDriver implements AutoCloseable {
      */
     public static PlacementDriver open(
             Path dataDir, ServerEnvironment environment, Consumer<Throwable> onFatal) {
+        return open(dataDir, PdOptions.defaults(), environment, onFatal);
+    }
+
+    /** Like {@link #open(Path, ServerEnvironment, Consumer)}, with explicit options. */
+    public static PlacementDriver open(
+            Path dataDir,
+            PdOptions options,
+            ServerEnvironment environment,
+            Consumer<Throwable> onFatal) {
         StorageEngine engine = StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
         try {
             StoreIdentity identity = engine.identity().orElseGet(() -> createCluster(engine));
             MetadataStore state = new MetadataStore(engine, onFatal);
             TimestampOracle oracle =
                     TimestampOracle.start(state, environment.clock()::currentTimeMillis, TSO_AHEAD);
-            return new PlacementDriver(environment, engine, identity.clusterId(), state, oracle);
+            return new PlacementDriver(
+                    environment, options, engine, identity.clusterId(), state, oracle);
         } catch (RuntimeException | Error e) {
             engine.close();
             throw e;
@@ -171,12 +185,14 @@ public final class PlacementDriver implements AutoCloseable {
                                         clusterId,
                                         environment.clock().currentTimeMillis(),
                                         liveness::isDown,
+                                        storeMonitor::withLatestHeartbeat,
                                         HEARTBEAT_TIMEOUT))
                         .storeOf(registration.uuid());
         if (store == null) {
             throw new AssertionError("store is missing after registration");
         }
         liveness.recordHeartbeat(store.id());
+        storeMonitor.forget(store.id());
         return RegisterStoreResponse.newBuilder()
                 .setClusterId(clusterId)
                 .setStoreId(store.id())
@@ -221,7 +237,7 @@ public final class PlacementDriver implements AutoCloseable {
     }
 
     /**
-     * Records a store's heartbeat and persists its statistics.
+     * Records a store's heartbeat. It is persisted if the store's log position has advanced.
      *
      * <p>The heartbeat is rejected, and does not mark the store as up, in two cases:
      *
@@ -237,15 +253,12 @@ public final class PlacementDriver implements AutoCloseable {
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
         markStoreUp(request);
         ClusterState after =
-                state.change(current -> {
-                    StoreRecord updated =
-                            requireActive(current, request.getStoreId())
-                                    .withHeartbeat(
-                                            request.getStats(),
-                                            environment.clock().currentTimeMillis());
-                    return new Change(
-                            current.withStore(updated), List.of(MetadataCodec.store(updated)));
-                });
+                state.change(current ->
+                        storeMonitor.decideHeartbeat(
+                                current,
+                                requireActive(current, request.getStoreId()),
+                                request.getStats(),
+                                environment.clock().currentTimeMillis()));
         StoreStats stats = requireStore(after, request.getStoreId()).stats();
         return StoreHeartbeatResponse.newBuilder().setLogPosition(stats.getLogPosition()).build();
     }
@@ -358,6 +371,7 @@ public final class PlacementDriver implements AutoCloseable {
         });
         liveness.forget(storeId);
         waiting.forget(storeId);
+        storeMonitor.forget(storeId);
     }
 
     /**
@@ -366,14 +380,14 @@ public final class PlacementDriver implements AutoCloseable {
      * @throws PlacementDriverException.NotFound if the store is not registered
      */
     public StoreStatus store(long storeId) {
-        return status(requireStore(state.current(), storeId));
+        return storeMonitor.status(requireStore(state.current(), storeId));
     }
 
     /** Returns the status of up to {@code limit} stores in ID order, starting at an unsigned ID. */
     public List<StoreStatus> stores(long startStoreId, int limit) {
         return state.current().stores().tailMap(startStoreId, true).values().stream()
                 .limit(limit)
-                .map(this::status)
+                .map(storeMonitor::status)
                 .toList();
     }
 
@@ -474,22 +488,6 @@ public final class PlacementDriver implements AutoCloseable {
                     "store %s is also running in another process: %s"
                             .formatted(Long.toUnsignedString(store.id()), DUPLICATE_STORE_HINT));
         }
-    }
-
-    private StoreStatus status(StoreRecord store) {
-        StoreStatus.Builder status =
-                StoreStatus.newBuilder()
-                        .setStore(store.descriptor())
-                        .setState(
-                                liveness.isUp(store.id())
-                                        ? StoreState.STORE_STATE_UP
-                                        : StoreState.STORE_STATE_DISCONNECTED)
-                        .setLastHeartbeatMs(store.lastHeartbeatMillis())
-                        .setReplacedBy(store.replacedBy());
-        if (store.hasStats()) {
-            status.setStats(store.stats());
-        }
-        return status.build();
     }
 
     /** Adds the region's statistics and store addresses to a stored route. */

@@ -6,6 +6,7 @@ import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRoute;
@@ -16,8 +17,10 @@ import io.flaredb.storage.RawEntry;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
 import java.util.function.LongPredicate;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -51,6 +54,7 @@ import org.slf4j.LoggerFactory;
  * @param logPosition the store's durable log position, or 0 if not reported
  * @param allowDataLoss whether to accept a log position below one that the store reported earlier
  * @param incarnation identifies the store's process, or 0 if not reported
+ * @param labels the validated labels
  */
 record StoreRegistration(
         UUID uuid,
@@ -59,7 +63,8 @@ record StoreRegistration(
         String address,
         long logPosition,
         boolean allowDataLoss,
-        long incarnation) {
+        long incarnation,
+        Map<String, String> labels) {
     private static final Logger LOG = LoggerFactory.getLogger(StoreRegistration.class);
 
     /** Validates a request. */
@@ -77,19 +82,30 @@ record StoreRegistration(
                 canonical(request.getAddress()),
                 request.getLogPosition(),
                 request.getAllowDataLoss(),
-                request.getIncarnation());
+                request.getIncarnation(),
+                validLabels(request));
+    }
+
+    private static Map<String, String> validLabels(RegisterStoreRequest request) {
+        try {
+            return StoreLabels.copyOf(request.getLabelsMap());
+        } catch (IllegalArgumentException e) {
+            throw new PlacementDriverException.InvalidRequest(String.valueOf(e.getMessage()));
+        }
     }
 
     /**
      * Computes the metadata change for this registration, or throws to reject it.
      *
      * @param isDown tests whether a store has missed heartbeats for {@code heartbeatTimeout}
+     * @param withLatestHeartbeat adds a heartbeat that was not persisted to a record
      */
     Change decide(
             ClusterState state,
             long ourClusterId,
             long nowMillis,
             LongPredicate isDown,
+            UnaryOperator<StoreRecord> withLatestHeartbeat,
             Duration heartbeatTimeout) {
         StoreRecord known = state.storeOf(uuid);
         checkIdentity(known, ourClusterId);
@@ -101,7 +117,7 @@ record StoreRegistration(
         boolean hasLostData = known != null && hasLostData(known);
         StoreRecord owner = otherOwner(state);
         if (owner != null && !isDown.test(owner.id())) {
-            throw addressTaken(owner, nowMillis, heartbeatTimeout);
+            throw addressTaken(withLatestHeartbeat.apply(owner), nowMillis, heartbeatTimeout);
         }
         if (owner != null && known == null) {
             checkReplaceable(owner, state);
@@ -115,10 +131,11 @@ record StoreRegistration(
         // A store that is opened embedded keeps its address for when it runs as a server again.
         StoreRecord store =
                 before.registered(
-                        address.isEmpty() ? before.address() : address,
-                        nowMillis,
-                        incarnation,
-                        logPosition);
+                                address.isEmpty() ? before.address() : address,
+                                nowMillis,
+                                incarnation,
+                                logPosition)
+                        .withLabels(labels);
         if (owner != null) {
             StoreRecord displaced =
                     owner.displaced(

@@ -4,7 +4,9 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.ScheduledStep;
 import java.util.Collection;
 import java.util.List;
 import java.util.NavigableMap;
@@ -24,12 +26,31 @@ import org.jspecify.annotations.Nullable;
  * @param nextPeerId the next peer ID to allocate, unsigned; greater than every peer ID ever used
  * @param stores the stores by ID, in unsigned order
  * @param regions the routes by start key, without store addresses; empty before bootstrap
+ * @param config the cluster's settings
+ * @param steps the scheduler steps in flight, by region ID in unsigned order
  */
 public record ClusterState(
         long nextStoreId,
         long nextPeerId,
         NavigableMap<Long, StoreRecord> stores,
-        NavigableMap<Bytes, RegionRoute> regions) {
+        NavigableMap<Bytes, RegionRoute> regions,
+        ClusterConfig config,
+        NavigableMap<Long, ScheduledStep> steps) {
+
+    /** Creates a state with default settings and no steps in flight. */
+    public ClusterState(
+            long nextStoreId,
+            long nextPeerId,
+            NavigableMap<Long, StoreRecord> stores,
+            NavigableMap<Bytes, RegionRoute> regions) {
+        this(
+                nextStoreId,
+                nextPeerId,
+                stores,
+                regions,
+                ClusterConfig.getDefaultInstance(),
+                new TreeMap<>(Long::compareUnsigned));
+    }
 
     /** Returns whether the initial regions have been created. */
     public boolean isBootstrapped() {
@@ -98,14 +119,14 @@ public record ClusterState(
         changed.put(store.id(), store);
         boolean isNew = store.id() == nextStoreId;
         return new ClusterState(
-                isNew ? nextStoreId + 1 : nextStoreId, nextPeerId, changed, regions);
+                isNew ? nextStoreId + 1 : nextStoreId, nextPeerId, changed, regions, config, steps);
     }
 
     /** Removes a store. Its ID is never reused. */
     public ClusterState withoutStore(long id) {
         NavigableMap<Long, StoreRecord> changed = new TreeMap<>(stores);
         changed.remove(id);
-        return new ClusterState(nextStoreId, nextPeerId, changed, regions);
+        return new ClusterState(nextStoreId, nextPeerId, changed, regions, config, steps);
     }
 
     public ClusterState withRegion(RegionRoute route) {
@@ -116,18 +137,33 @@ public record ClusterState(
         }
         changed.put(startOf(route), route);
         return new ClusterState(
-                nextStoreId, nextPeerIdAfter(nextPeerId, List.of(route)), stores, changed);
+                nextStoreId,
+                nextPeerIdAfter(nextPeerId, List.of(route)),
+                stores,
+                changed,
+                config,
+                steps);
     }
 
     public ClusterState withInitialRegions(List<RegionRoute> routes) {
         NavigableMap<Bytes, RegionRoute> first = new TreeMap<>();
         routes.forEach(route -> first.put(startOf(route), route));
-        return new ClusterState(nextStoreId, nextPeerIdAfter(nextPeerId, routes), stores, first);
+        return new ClusterState(
+                nextStoreId, nextPeerIdAfter(nextPeerId, routes), stores, first, config, steps);
     }
 
     /** Allocates a peer ID: the returned state's {@link #nextPeerId} minus one. */
     public ClusterState withPeerIdAllocated() {
-        return new ClusterState(nextStoreId, nextPeerId + 1, stores, regions);
+        return new ClusterState(nextStoreId, nextPeerId + 1, stores, regions, config, steps);
+    }
+
+    public ClusterState withConfig(ClusterConfig changed) {
+        return new ClusterState(nextStoreId, nextPeerId, stores, regions, changed, steps);
+    }
+
+    /** Replaces all steps in flight. */
+    public ClusterState withSteps(NavigableMap<Long, ScheduledStep> changed) {
+        return new ClusterState(nextStoreId, nextPeerId, stores, regions, config, changed);
     }
 
     /**

@@ -3,7 +3,9 @@ package io.flaredb.pd.metadata;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.ScheduledStep;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.storage.RawEntry;
@@ -11,6 +13,7 @@ import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.UUID;
@@ -22,11 +25,14 @@ import org.jspecify.annotations.Nullable;
  * <pre>
  * key                        value
  * -------------------------  ---------------------------------------------------------------
+ * "config"                   pdpb.ClusterConfig; if absent, replicas is derived from the regions
  * "next-peer-id"             [u64 id]; if absent, derived from the peers of all regions
  * "next-store-id"            [u64 id]
  * "region/" [u64 region id]  pdpb.RegionRoute: region, leader and term only
+ * "step/" [u64 region id]    pdpb.ScheduledStep; empty if the region has no step in flight
  * "store/" [u64 store id]    [16 bytes uuid][pdpb.StoreStatus: store, last heartbeat, stats,
- *                            replaced_by, incarnation]; empty if the store was removed
+ *                            replaced_by, incarnation, labels, lifecycle]; empty if the store
+ *                            was removed
  * "tso-bound"                [u64 timestamp]: the high-water mark; all allocated timestamps
  *                            are below it
  * </pre>
@@ -38,9 +44,11 @@ public final class MetadataCodec {
     public static final Bytes TSO_HIGH_WATER_MARK = Bytes.utf8("tso-bound");
 
     private static final Bytes LEGACY_BOOTSTRAP = Bytes.utf8("bootstrap");
+    private static final Bytes CONFIG = Bytes.utf8("config");
     private static final Bytes NEXT_PEER_ID = Bytes.utf8("next-peer-id");
     private static final Bytes NEXT_STORE_ID = Bytes.utf8("next-store-id");
     private static final Bytes REGION = Bytes.utf8("region/");
+    private static final Bytes STEP = Bytes.utf8("step/");
     private static final Bytes STORE = Bytes.utf8("store/");
 
     private static final int PAGE_ENTRIES = 1_000;
@@ -60,6 +68,19 @@ public final class MetadataCodec {
         return new RawEntry(TSO_HIGH_WATER_MARK, u64(bound));
     }
 
+    public static RawEntry config(ClusterConfig config) {
+        return new RawEntry(CONFIG, Bytes.wrap(config.toByteArray()));
+    }
+
+    public static RawEntry step(ScheduledStep step) {
+        return new RawEntry(keyWithId(STEP, step.getRegionId()), Bytes.wrap(step.toByteArray()));
+    }
+
+    /** Returns the entry of a region whose step has ended: an entry with an empty value. */
+    public static RawEntry endedStep(long regionId) {
+        return new RawEntry(keyWithId(STEP, regionId), Bytes.EMPTY);
+    }
+
     public static RawEntry region(RegionRoute route) {
         return new RawEntry(
                 keyWithId(REGION, route.getRegion().getId()), Bytes.wrap(route.toByteArray()));
@@ -73,6 +94,8 @@ public final class MetadataCodec {
                         .setStats(store.stats())
                         .setReplacedBy(store.replacedBy())
                         .setIncarnation(store.incarnation())
+                        .putAllLabels(store.labels())
+                        .setLifecycle(store.lifecycle())
                         .build()
                         .toByteArray();
         byte[] value =
@@ -124,6 +147,9 @@ public final class MetadataCodec {
     private static final class StateBuilder {
         private final NavigableMap<Long, StoreRecord> stores = new TreeMap<>(Long::compareUnsigned);
         private final NavigableMap<Bytes, RegionRoute> regions = new TreeMap<>();
+        private final NavigableMap<Long, ScheduledStep> steps =
+                new TreeMap<>(Long::compareUnsigned);
+        private ClusterConfig config = ClusterConfig.getDefaultInstance();
         private long nextStoreId = 1;
         private long nextPeerId = 1;
 
@@ -132,6 +158,15 @@ public final class MetadataCodec {
                 nextStoreId = readU64(key, value);
             } else if (key.equals(NEXT_PEER_ID)) {
                 nextPeerId = readU64(key, value);
+            } else if (key.equals(CONFIG)) {
+                config = ClusterConfig.parseFrom(value.unsafeArray());
+            } else if (startsWith(key, STEP)) {
+                long regionId = ByteBuffer.wrap(key.unsafeArray()).getLong(STEP.size());
+                if (value.isEmpty()) {
+                    steps.remove(regionId);
+                } else {
+                    steps.put(regionId, ScheduledStep.parseFrom(value.unsafeArray()));
+                }
             } else if (startsWith(key, REGION)) {
                 RegionRoute route = RegionRoute.parseFrom(value.unsafeArray());
                 regions.put(ClusterState.startOf(route), route);
@@ -150,7 +185,21 @@ public final class MetadataCodec {
                     nextStoreId,
                     ClusterState.nextPeerIdAfter(nextPeerId, regions.values()),
                     stores,
-                    regions);
+                    regions,
+                    config.getReplicas() == 0
+                            ? config.toBuilder().setReplicas(usualReplicaCount()).build()
+                            : config,
+                    steps);
+        }
+
+        /** Returns the median replica count, or 0 if there are no regions. */
+        private int usualReplicaCount() {
+            return regions.values().stream()
+                    .mapToInt(route -> route.getRegion().getPeersCount())
+                    .sorted()
+                    .skip(regions.size() / 2)
+                    .findFirst()
+                    .orElse(0);
         }
     }
 
@@ -166,7 +215,9 @@ public final class MetadataCodec {
                 status.getLastHeartbeatMs(),
                 status.getStats(),
                 status.getReplacedBy(),
-                status.getIncarnation());
+                status.getIncarnation(),
+                Collections.unmodifiableMap(new TreeMap<>(status.getLabelsMap())),
+                status.getLifecycle());
     }
 
     /**

@@ -1,7 +1,10 @@
 package io.flaredb.pd.metadata;
 
+import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.proto.meta.Store;
+import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreStats;
+import java.util.Map;
 import java.util.UUID;
 
 /**
@@ -11,11 +14,13 @@ import java.util.UUID;
  * @param uuid the UUID of the store's data directory
  * @param address "host:port"; empty if the store is embedded or another store has taken over the
  *     address
- * @param lastHeartbeatMillis the time of the last heartbeat on the placement driver's clock, in
- *     epoch milliseconds
- * @param stats the statistics from the last heartbeat
+ * @param lastHeartbeatMillis the time of the last persisted heartbeat on the placement driver's
+ *     clock, in epoch milliseconds
+ * @param stats the statistics from that heartbeat
  * @param replacedBy the ID of the store that receives this store's peers, or 0
  * @param incarnation identifies the process that registered last, or 0 if not reported
+ * @param labels the labels with which the store registered last, ordered by key
+ * @param lifecycle whether the store is being decommissioned
  */
 public record StoreRecord(
         long id,
@@ -24,11 +29,22 @@ public record StoreRecord(
         long lastHeartbeatMillis,
         StoreStats stats,
         long replacedBy,
-        long incarnation) {
+        long incarnation,
+        Map<String, String> labels,
+        StoreLifecycle lifecycle) {
 
     /** Creates the record of a new store. */
     public StoreRecord(long id, UUID uuid, String address, long lastHeartbeatMillis) {
-        this(id, uuid, address, lastHeartbeatMillis, StoreStats.getDefaultInstance(), 0, 0);
+        this(
+                id,
+                uuid,
+                address,
+                lastHeartbeatMillis,
+                StoreStats.getDefaultInstance(),
+                0,
+                0,
+                Map.of(),
+                StoreLifecycle.STORE_LIFECYCLE_ACTIVE);
     }
 
     /**
@@ -42,7 +58,8 @@ public record StoreRecord(
             String newAddress, long nowMillis, long newIncarnation, long logPosition) {
         StoreStats known =
                 logPosition == 0 ? stats : stats.toBuilder().setLogPosition(logPosition).build();
-        return new StoreRecord(id, uuid, newAddress, nowMillis, known, 0, newIncarnation);
+        return new StoreRecord(
+                id, uuid, newAddress, nowMillis, known, 0, newIncarnation, labels, lifecycle);
     }
 
     /**
@@ -65,7 +82,8 @@ public record StoreRecord(
                 Long.compareUnsigned(newStats.getLogPosition(), known) < 0
                         ? newStats.toBuilder().setLogPosition(known).build()
                         : newStats;
-        return new StoreRecord(id, uuid, address, nowMillis, next, replacedBy, incarnation);
+        return new StoreRecord(
+                id, uuid, address, nowMillis, next, replacedBy, incarnation, labels, lifecycle);
     }
 
     /**
@@ -73,7 +91,51 @@ public record StoreRecord(
      */
     public StoreRecord displaced(long newReplacedBy) {
         return new StoreRecord(
-                id, uuid, "", lastHeartbeatMillis, stats, newReplacedBy, incarnation);
+                id,
+                uuid,
+                "",
+                lastHeartbeatMillis,
+                stats,
+                newReplacedBy,
+                incarnation,
+                labels,
+                lifecycle);
+    }
+
+    public StoreRecord withLabels(Map<String, String> newLabels) {
+        return new StoreRecord(
+                id,
+                uuid,
+                address,
+                lastHeartbeatMillis,
+                stats,
+                replacedBy,
+                incarnation,
+                newLabels,
+                lifecycle);
+    }
+
+    public StoreRecord withLifecycle(StoreLifecycle newLifecycle) {
+        return new StoreRecord(
+                id,
+                uuid,
+                address,
+                lastHeartbeatMillis,
+                stats,
+                replacedBy,
+                incarnation,
+                labels,
+                newLifecycle);
+    }
+
+    /** Returns whether the store is neither decommissioning nor decommissioned. */
+    public boolean isActive() {
+        return lifecycle == StoreLifecycle.STORE_LIFECYCLE_ACTIVE;
+    }
+
+    /** Returns the value of the zone label, or an empty string if the store has none. */
+    public String zone() {
+        return labels.getOrDefault(StoreLabels.ZONE, "");
     }
 
     public Store descriptor() {

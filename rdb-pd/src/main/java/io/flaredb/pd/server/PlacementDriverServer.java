@@ -1,5 +1,6 @@
 package io.flaredb.pd.server;
 
+import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
@@ -39,7 +40,19 @@ public final class PlacementDriverServer implements AutoCloseable {
             Path dataDir,
             ServerEnvironment environment,
             Consumer<Throwable> onFatal) {
-        PlacementDriver driver = PlacementDriver.open(dataDir, environment, onFatal);
+        return start(address, dataDir, PdOptions.defaults(), environment, onFatal);
+    }
+
+    /**
+     * Like {@link #start(HostAndPort, Path, ServerEnvironment, Consumer)}, with explicit options.
+     */
+    public static PlacementDriverServer start(
+            HostAndPort address,
+            Path dataDir,
+            PdOptions options,
+            ServerEnvironment environment,
+            Consumer<Throwable> onFatal) {
+        PlacementDriver driver = PlacementDriver.open(dataDir, options, environment, onFatal);
         PlacementDriverService service = new PlacementDriverService(driver);
         try {
             RpcServer rpc =

@@ -191,11 +191,23 @@ class ForgedRequestTest {
         assertInvalid(
                 () ->
                         StoreRegistration.of(register(new UUID(0, 0), "b:1"))
-                                .decide(full, cluster, 0, id -> false, Duration.ZERO),
+                                .decide(
+                                        full,
+                                        cluster,
+                                        0,
+                                        id -> false,
+                                        store -> store,
+                                        Duration.ZERO),
                 "the cluster has 4096 stores");
         assertThat(
                         StoreRegistration.of(register(new UUID(1, 1), "b:1"))
-                                .decide(full, cluster, 0, id -> false, Duration.ZERO)
+                                .decide(
+                                        full,
+                                        cluster,
+                                        0,
+                                        id -> false,
+                                        store -> store,
+                                        Duration.ZERO)
                                 .records())
                 .hasSize(1);
     }

@@ -1,0 +1,97 @@
+package io.flaredb.pd.driver;
+
+import io.flaredb.pd.PdOptions;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.metadata.MetadataStore.Change;
+import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.proto.pd.StoreState;
+import io.flaredb.proto.pd.StoreStats;
+import io.flaredb.proto.pd.StoreStatus;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+
+/**
+ * Derives the state of each store from its heartbeats, and caches the statistics of heartbeats that
+ * were not persisted. A new instance waits for the full down time before it reports a store as
+ * down. Thread-safe.
+ */
+final class StoreMonitor {
+    private record Heartbeat(StoreStats stats, long millis) {}
+
+    private final HeartbeatTracker liveness;
+    private final long disconnectedNanos;
+    private final long downNanos;
+    private final Map<Long, Heartbeat> latest = new ConcurrentHashMap<>();
+
+    /**
+     * Creates a monitor.
+     *
+     * @param timeout the time after which a store is disconnected, unless that would leave less
+     *     than half of the down time
+     */
+    StoreMonitor(HeartbeatTracker liveness, Duration timeout, Duration maxStoreDownTime) {
+        this.liveness = liveness;
+        this.downNanos = maxStoreDownTime.toNanos();
+        this.disconnectedNanos =
+                Math.clamp(
+                        downNanos / 2, PdOptions.MIN_STORE_DOWN_TIME.toNanos(), timeout.toNanos());
+    }
+
+    StoreState stateOf(long storeId) {
+        if (liveness.isUp(storeId, disconnectedNanos)) {
+            return StoreState.STORE_STATE_UP;
+        }
+        return liveness.unresponsiveNanos(storeId) > downNanos
+                ? StoreState.STORE_STATE_DOWN
+                : StoreState.STORE_STATE_DISCONNECTED;
+    }
+
+    /**
+     * Records a heartbeat. The change is empty unless the log position, which detects a rolled-back
+     * store, or the store's ability to write has changed.
+     */
+    Change decideHeartbeat(
+            ClusterState state, StoreRecord store, StoreStats stats, long nowMillis) {
+        latest.put(store.id(), new Heartbeat(stats, nowMillis));
+        StoreRecord updated = store.withHeartbeat(stats, nowMillis);
+        boolean isUnchanged =
+                store.hasStats()
+                        && updated.stats().getLogPosition() == store.stats().getLogPosition()
+                        && stats.getWritable() == store.stats().getWritable();
+        return isUnchanged
+                ? new Change(state, List.of())
+                : new Change(state.withStore(updated), List.of(MetadataCodec.store(updated)));
+    }
+
+    /** Returns a stored record with the time and statistics of the store's latest heartbeat. */
+    StoreRecord withLatestHeartbeat(StoreRecord store) {
+        Heartbeat heartbeat = latest.get(store.id());
+        return heartbeat == null
+                ? store
+                : store.withHeartbeat(heartbeat.stats(), heartbeat.millis());
+    }
+
+    /** Discards the cached heartbeat of a store that has registered again or was removed. */
+    void forget(long storeId) {
+        latest.remove(storeId);
+    }
+
+    StoreStatus status(StoreRecord stored) {
+        StoreRecord store = withLatestHeartbeat(stored);
+        StoreStatus.Builder status =
+                StoreStatus.newBuilder()
+                        .setStore(store.descriptor())
+                        .setState(stateOf(store.id()))
+                        .setLifecycle(store.lifecycle())
+                        .putAllLabels(store.labels())
+                        .setLastHeartbeatMs(store.lastHeartbeatMillis())
+                        .setReplacedBy(store.replacedBy());
+        if (store.hasStats()) {
+            status.setStats(store.stats());
+        }
+        return status.build();
+    }
+}
