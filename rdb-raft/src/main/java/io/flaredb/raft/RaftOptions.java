@@ -13,13 +13,15 @@ import java.time.Duration;
  *     compaction; at least 1. Compaction is also triggered by 64 MiB of applied entries, counted
  *     across the whole store for regions with a single voter
  * @param sendBytesPerSecond the rate limit for all outgoing snapshots combined; at least 1
+ * @param role the kind of server that runs the groups
  */
 public record RaftOptions(
         long clusterId,
         long storeId,
         RaftTiming timing,
         long snapshotAfterEntries,
-        long sendBytesPerSecond) {
+        long sendBytesPerSecond,
+        HostRole role) {
     public RaftOptions {
         if (clusterId == 0 || storeId == 0) {
             throw new IllegalArgumentException("cluster ID and store ID must not be 0");
@@ -28,7 +30,17 @@ public record RaftOptions(
         requirePositive("raft.send-bytes-per-second", sendBytesPerSecond);
     }
 
-    /** Creates options with a snapshot rate limit of 64 MiB/s. */
+    /** Creates the options of a store. */
+    public RaftOptions(
+            long clusterId,
+            long storeId,
+            RaftTiming timing,
+            long snapshotAfterEntries,
+            long sendBytesPerSecond) {
+        this(clusterId, storeId, timing, snapshotAfterEntries, sendBytesPerSecond, HostRole.STORE);
+    }
+
+    /** Creates the options of a store with a snapshot rate limit of 64 MiB/s. */
     public RaftOptions(long clusterId, long storeId, RaftTiming timing, long snapshotAfterEntries) {
         this(clusterId, storeId, timing, snapshotAfterEntries, 64L << 20);
     }
@@ -39,6 +51,12 @@ public record RaftOptions(
      */
     public static RaftOptions defaults(long clusterId, long storeId) {
         return new RaftOptions(clusterId, storeId, RaftTiming.of(Duration.ofSeconds(1)), 100_000);
+    }
+
+    /** Returns these options for another kind of server. */
+    public RaftOptions withRole(HostRole newRole) {
+        return new RaftOptions(
+                clusterId, storeId, timing, snapshotAfterEntries, sendBytesPerSecond, newRole);
     }
 
     private static void requirePositive(String key, long value) {

@@ -86,6 +86,7 @@ final class StoreMonitor {
                         .setStore(store.descriptor())
                         .setState(stateOf(store.id()))
                         .setLifecycle(store.lifecycle())
+                        .setPdCandidate(store.pdCandidate())
                         .putAllLabels(store.labels())
                         .setLastHeartbeatMs(store.lastHeartbeatMillis())
                         .setReplacedBy(store.replacedBy());

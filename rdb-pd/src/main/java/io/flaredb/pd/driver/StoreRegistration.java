@@ -55,6 +55,7 @@ import org.slf4j.LoggerFactory;
  * @param allowDataLoss whether to accept a log position below one that the store reported earlier
  * @param incarnation identifies the store's process, or 0 if not reported
  * @param labels the validated labels
+ * @param pdCandidate whether the process can also run a member of the placement driver
  */
 record StoreRegistration(
         UUID uuid,
@@ -64,7 +65,8 @@ record StoreRegistration(
         long logPosition,
         boolean allowDataLoss,
         long incarnation,
-        Map<String, String> labels) {
+        Map<String, String> labels,
+        boolean pdCandidate) {
     private static final Logger LOG = LoggerFactory.getLogger(StoreRegistration.class);
 
     /** Validates a request. */
@@ -83,7 +85,8 @@ record StoreRegistration(
                 request.getLogPosition(),
                 request.getAllowDataLoss(),
                 request.getIncarnation(),
-                validLabels(request));
+                validLabels(request),
+                request.getPdCandidate());
     }
 
     private static Map<String, String> validLabels(RegisterStoreRequest request) {
@@ -135,7 +138,8 @@ record StoreRegistration(
                                 nowMillis,
                                 incarnation,
                                 logPosition)
-                        .withLabels(labels);
+                        .withLabels(labels)
+                        .withPdCandidate(pdCandidate);
         if (owner != null) {
             StoreRecord displaced =
                     owner.displaced(

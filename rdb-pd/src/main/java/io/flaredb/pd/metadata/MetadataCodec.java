@@ -96,6 +96,7 @@ public final class MetadataCodec {
                         .setIncarnation(store.incarnation())
                         .putAllLabels(store.labels())
                         .setLifecycle(store.lifecycle())
+                        .setPdCandidate(store.pdCandidate())
                         .build()
                         .toByteArray();
         byte[] value =
@@ -217,7 +218,8 @@ public final class MetadataCodec {
                 status.getReplacedBy(),
                 status.getIncarnation(),
                 Collections.unmodifiableMap(new TreeMap<>(status.getLabelsMap())),
-                status.getLifecycle());
+                status.getLifecycle(),
+                status.getPdCandidate());
     }
 
     /**

@@ -21,6 +21,8 @@ import java.util.UUID;
  * @param incarnation identifies the process that registered last, or 0 if not reported
  * @param labels the labels with which the store registered last, ordered by key
  * @param lifecycle whether the store is being decommissioned
+ * @param pdCandidate whether the process that registered last can also run a member of the
+ *     placement driver
  */
 public record StoreRecord(
         long id,
@@ -31,7 +33,8 @@ public record StoreRecord(
         long replacedBy,
         long incarnation,
         Map<String, String> labels,
-        StoreLifecycle lifecycle) {
+        StoreLifecycle lifecycle,
+        boolean pdCandidate) {
 
     /** Creates the record of a new store. */
     public StoreRecord(long id, UUID uuid, String address, long lastHeartbeatMillis) {
@@ -44,7 +47,8 @@ public record StoreRecord(
                 0,
                 0,
                 Map.of(),
-                StoreLifecycle.STORE_LIFECYCLE_ACTIVE);
+                StoreLifecycle.STORE_LIFECYCLE_ACTIVE,
+                false);
     }
 
     /**
@@ -59,7 +63,16 @@ public record StoreRecord(
         StoreStats known =
                 logPosition == 0 ? stats : stats.toBuilder().setLogPosition(logPosition).build();
         return new StoreRecord(
-                id, uuid, newAddress, nowMillis, known, 0, newIncarnation, labels, lifecycle);
+                id,
+                uuid,
+                newAddress,
+                nowMillis,
+                known,
+                0,
+                newIncarnation,
+                labels,
+                lifecycle,
+                pdCandidate);
     }
 
     /**
@@ -83,7 +96,16 @@ public record StoreRecord(
                         ? newStats.toBuilder().setLogPosition(known).build()
                         : newStats;
         return new StoreRecord(
-                id, uuid, address, nowMillis, next, replacedBy, incarnation, labels, lifecycle);
+                id,
+                uuid,
+                address,
+                nowMillis,
+                next,
+                replacedBy,
+                incarnation,
+                labels,
+                lifecycle,
+                pdCandidate);
     }
 
     /**
@@ -99,7 +121,8 @@ public record StoreRecord(
                 newReplacedBy,
                 incarnation,
                 labels,
-                lifecycle);
+                lifecycle,
+                pdCandidate);
     }
 
     public StoreRecord withLabels(Map<String, String> newLabels) {
@@ -112,7 +135,8 @@ public record StoreRecord(
                 replacedBy,
                 incarnation,
                 newLabels,
-                lifecycle);
+                lifecycle,
+                pdCandidate);
     }
 
     public StoreRecord withLifecycle(StoreLifecycle newLifecycle) {
@@ -125,7 +149,22 @@ public record StoreRecord(
                 replacedBy,
                 incarnation,
                 labels,
-                newLifecycle);
+                newLifecycle,
+                pdCandidate);
+    }
+
+    public StoreRecord withPdCandidate(boolean candidate) {
+        return new StoreRecord(
+                id,
+                uuid,
+                address,
+                lastHeartbeatMillis,
+                stats,
+                replacedBy,
+                incarnation,
+                labels,
+                lifecycle,
+                candidate);
     }
 
     /** Returns whether the store is neither decommissioning nor decommissioned. */

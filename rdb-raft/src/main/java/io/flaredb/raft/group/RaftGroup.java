@@ -179,7 +179,9 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         return CompletableFuture.supplyAsync(
                 () -> asLeader(Node::listAlivePeers),
                 CompletableFuture.delayedExecutor(
-                        remainingNanos, TimeUnit.NANOSECONDS, JRaftExecutors::execute));
+                        remainingNanos,
+                        TimeUnit.NANOSECONDS,
+                        JRaftExecutors.of(options.role())::execute));
     }
 
     /**

@@ -2,6 +2,7 @@ package io.flaredb.raft.group;
 
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupBusyException;
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
@@ -19,6 +20,7 @@ import io.flaredb.raft.transport.AppendAdmission;
 import io.flaredb.raft.transport.ConnectionPool;
 import io.flaredb.raft.transport.LeaseVoteGuard;
 import io.flaredb.raft.transport.RaftService;
+import io.flaredb.raft.transport.RaftServiceName;
 import io.flaredb.raft.transport.TransportOptions;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.NodeManager;
@@ -41,7 +43,8 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs the Raft groups of one store and owns the connections and services that they share.
+ * Runs the Raft groups of one store and owns the connections and services that they share. A
+ * process can run a second host for the placement driver; see {@link HostRole}.
  *
  * <p>Thread-safe. Failures that must terminate the process are reported to {@code onFatal}:
  *
@@ -92,7 +95,12 @@ public final class RaftHost implements AutoCloseable {
         this.engine = engine;
         this.options = options;
         this.onFatal = onFatal;
-        this.connections = new ConnectionPool(addresses, credentials, JRaftExecutors::execute);
+        this.connections =
+                new ConnectionPool(
+                        addresses,
+                        credentials,
+                        options.role(),
+                        JRaftExecutors.of(options.role())::execute);
         this.snapshotSender = new SnapshotSender(options, engine.replicas(), this::find, onFatal);
         this.voteGuard = new LeaseVoteGuard(options.timing().electionTimeout());
         this.service = new RaftService(snapshotSender, voteGuard);
@@ -121,7 +129,7 @@ public final class RaftHost implements AutoCloseable {
      * StoreAddresses} returns for this store.
      */
     public BindableService service() {
-        return service;
+        return RaftServiceName.of(options.role()).serve(service);
     }
 
     /**
@@ -141,7 +149,7 @@ public final class RaftHost implements AutoCloseable {
     public <R> RaftGroup<R> start(
             RegionId region, long peerId, RaftConfiguration initial, StateMachine<R> machine) {
         String groupId = PeerIdCodec.groupId(options.clusterId(), region);
-        JRaftExecutors.registerGroup(groupId);
+        JRaftExecutors.of(options.role()).registerGroup(groupId);
         RaftPeer self = new RaftPeer(options.storeId(), peerId);
         SnapshotFetcher fetcher =
                 new SnapshotFetcher(
@@ -275,11 +283,14 @@ public final class RaftHost implements AutoCloseable {
         nodeOptions.setSnapshotUri("engine");
         nodeOptions.setSnapshotIntervalSecs(0); // SnapshotManager triggers snapshots by log size
         nodeOptions.setElectionTimeoutMs((int) timing.electionTimeout().toMillis());
-        nodeOptions.setSharedElectionTimer(true);
-        nodeOptions.setSharedVoteTimer(true);
-        nodeOptions.setSharedStepDownTimer(true);
+        // A timer task waits for its group's lock, which a stalled store holds while it saves a
+        // vote.
+        boolean sharedTimers = options.role() == HostRole.STORE;
+        nodeOptions.setSharedElectionTimer(sharedTimers);
+        nodeOptions.setSharedVoteTimer(sharedTimers);
+        nodeOptions.setSharedStepDownTimer(sharedTimers);
         nodeOptions.setSharedSnapshotTimer(true);
-        nodeOptions.setSharedTimerPool(true);
+        nodeOptions.setSharedTimerPool(sharedTimers);
         nodeOptions.setTimerPoolSize(2);
         nodeOptions.setRpcProcessorThreadPoolSize(3);
         nodeOptions.setAppendEntriesExecutors(JRaftExecutors.responseExecutors());

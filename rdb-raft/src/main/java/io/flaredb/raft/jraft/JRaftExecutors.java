@@ -1,5 +1,6 @@
 package io.flaredb.raft.jraft;
 
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.scheduler.LimitedExecutor;
 import io.flaredb.raft.scheduler.RaftScheduler;
 import io.flaredb.shaded.jraft.storage.impl.LogManagerImpl;
@@ -10,6 +11,7 @@ import io.flaredb.shaded.jraft.util.concurrent.ExecutorChooserFactory.ExecutorCh
 import io.flaredb.shaded.jraft.util.concurrent.FixedThreadsExecutorGroup;
 import io.flaredb.shaded.jraft.util.concurrent.SingleThreadExecutor;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -22,11 +24,13 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The thread pools shared by all Raft groups in the process.
+ * The thread pools shared by all Raft groups of one {@link HostRole} in the process. The pools are
+ * bounded, so a stalled store would exhaust those that it shared with the placement driver.
  *
  * <p>JRaft's default pools have no queue and reject tasks under load. Rejecting a task whose
  * entries are already in memory leaves a permanent gap in the group's log. Groups therefore use a
@@ -39,7 +43,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class JRaftExecutors {
     private static final Logger LOG = LoggerFactory.getLogger(JRaftExecutors.class);
-    private static final int SHARED_THREADS = 8;
+    private static final int STORE_THREADS = 8;
+    private static final int PD_THREADS = 3;
 
     /**
      * Matched by name prefix: JRaft is compiled for Java 8, so its inner classes have no common
@@ -50,8 +55,7 @@ public final class JRaftExecutors {
     private static final Set<String> REGISTERED_GROUPS = ConcurrentHashMap.newKeySet();
     private static final List<Consumer<Throwable>> FATAL_ERROR_HANDLERS =
             new CopyOnWriteArrayList<>();
-    private static final ThreadPoolExecutor SHARED = new Pool("raft-shared", SHARED_THREADS);
-    private static final ThreadPoolExecutor FLUSHES = new Pool("raft-flush", 1);
+    private static final Map<HostRole, JRaftExecutors> BY_ROLE = new ConcurrentHashMap<>();
     private static final FixedThreadsExecutorGroup RESPONSE_EXECUTORS =
             new DefaultFixedThreadsExecutorGroup(
                     new SingleThreadExecutor[0], new PerFollowerChooser());
@@ -90,11 +94,28 @@ public final class JRaftExecutors {
         }
     }
 
-    private JRaftExecutors() {}
+    private final ThreadPoolExecutor flushes;
+    private final ThreadPoolExecutor shared;
+
+    private JRaftExecutors(String name, int threads) {
+        flushes = new Pool(name + "-flush", 1, null);
+        shared = new Pool(name + "-shared", threads, flushes);
+    }
+
+    /** Returns the pools of a role, and starts their threads on first use. */
+    public static JRaftExecutors of(HostRole role) {
+        return BY_ROLE.computeIfAbsent(
+                role,
+                _ ->
+                        switch (role) {
+                            case STORE -> new JRaftExecutors("raft", STORE_THREADS);
+                            case PLACEMENT_DRIVER -> new JRaftExecutors("pd-raft", PD_THREADS);
+                        });
+    }
 
     /** Assigns the shared pool to a group. Must be called before the group starts. */
-    public static void registerGroup(String group) {
-        registerGroup(group, SHARED);
+    public void registerGroup(String group) {
+        registerGroup(group, shared);
     }
 
     /** Assigns a pool to a group. Only the first assignment has an effect. */
@@ -105,16 +126,16 @@ public final class JRaftExecutors {
     }
 
     /** Runs a task that may block on disk I/O or on a JRaft lock. */
-    public static void execute(Runnable task) {
-        SHARED.execute(task);
+    public void execute(Runnable task) {
+        shared.execute(task);
     }
 
     /**
      * Runs a flush on the dedicated flush thread. Flushes are serialized anyway, and waiting
      * flushes must not occupy the threads that replication needs.
      */
-    public static void flush(Runnable task) {
-        FLUSHES.execute(task);
+    public void flush(Runnable task) {
+        flushes.execute(task);
     }
 
     /** Returns the executors for AppendEntries responses, which preserve the order per follower. */
@@ -153,7 +174,9 @@ public final class JRaftExecutors {
     }
 
     private static final class Pool extends ThreadPoolExecutor {
-        Pool(String name, int threads) {
+        private final @Nullable ThreadPoolExecutor flushes; // null in the flush pool itself
+
+        Pool(String name, int threads, @Nullable ThreadPoolExecutor flushes) {
             super(
                     threads,
                     threads,
@@ -162,6 +185,7 @@ public final class JRaftExecutors {
                     new LinkedBlockingQueue<>(),
                     daemonThreadFactory(name),
                     JRaftExecutors::reject);
+            this.flushes = flushes;
             try {
                 prestartAllCoreThreads(); // thread creation may fail later
             } catch (OutOfMemoryError e) {
@@ -186,8 +210,8 @@ public final class JRaftExecutors {
         @Override
         public Future<?> submit(Runnable task) {
             Class<?> submitter = task.getClass().getNestHost();
-            if (submitter.getName().startsWith(SNAPSHOT_EXECUTOR_CLASS) && this != FLUSHES) {
-                return FLUSHES.submit(task);
+            if (submitter.getName().startsWith(SNAPSHOT_EXECUTOR_CLASS) && flushes != null) {
+                return flushes.submit(task);
             }
             if (submitter == LogManagerImpl.class) {
                 FutureTask<?> sendTask = new FutureTask<>(task, null);

@@ -147,7 +147,9 @@ public final class SnapshotFetcher implements AutoCloseable {
         try {
             rejectIfKnownTooLarge();
             RaftGrpc.RaftStub stub =
-                    connections.stub(from.storeId()).withExecutor(JRaftExecutors::execute);
+                    connections
+                            .stub(from.storeId())
+                            .withExecutor(JRaftExecutors.of(options.role())::execute);
             stub.fetchRegion(
                     FetchRegionRequest.newBuilder()
                             .setClusterId(options.clusterId())

@@ -17,7 +17,6 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
@@ -44,8 +43,7 @@ public final class SnapshotManager implements SnapshotStorage {
     private static final long MIN_EARLY_COMPACTION_BYTES = 1 << 20;
 
     /** Delays flushes briefly, so that regions that compact at the same time share one flush. */
-    private static final Executor DELAYED_FLUSH =
-            CompletableFuture.delayedExecutor(20, TimeUnit.MILLISECONDS, JRaftExecutors::flush);
+    private static final long FLUSH_DELAY_MILLIS = 20;
 
     /**
      * The multiple of the compaction threshold up to which the log may grow while followers hold
@@ -146,7 +144,7 @@ public final class SnapshotManager implements SnapshotStorage {
             entriesSinceSnapshot = 0;
             bytesSinceSnapshot = 0;
             // Use another thread, because JRaft would wait for the apply thread.
-            JRaftExecutors.execute(snapshotTask);
+            JRaftExecutors.of(options.role()).execute(snapshotTask);
         }
     }
 
@@ -164,7 +162,11 @@ public final class SnapshotManager implements SnapshotStorage {
      * metadata.
      */
     public void save(long index, Closure done) {
-        DELAYED_FLUSH.execute(() -> done.run(flush(index)));
+        CompletableFuture.delayedExecutor(
+                        FLUSH_DELAY_MILLIS,
+                        TimeUnit.MILLISECONDS,
+                        JRaftExecutors.of(options.role())::flush)
+                .execute(() -> done.run(flush(index)));
     }
 
     private Status flush(long index) {

@@ -1,6 +1,7 @@
 package io.flaredb.raft.transport;
 
 import io.flaredb.proto.raft.RaftGrpc;
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.StoreAddresses;
 import io.flaredb.rpc.BoundedResponseInterceptor;
 import io.flaredb.rpc.HostAndPort;
@@ -54,6 +55,7 @@ public final class ConnectionPool implements AutoCloseable {
                     new DefaultThreadFactory("raft-client-io", true),
                     BusyPollSelectStrategy.handlers());
     private final StoreAddresses addresses;
+    private final HostRole role;
     private final Executor callbacks;
     private final Map<Long, StoreConnection> connections = new ConcurrentHashMap<>();
     private final ScheduledExecutorService sweeper =
@@ -68,7 +70,11 @@ public final class ConnectionPool implements AutoCloseable {
      * @param callbacks runs the response callbacks that have no executor of their own
      */
     public ConnectionPool(
-            StoreAddresses addresses, ChannelCredentials credentials, Executor callbacks) {
+            StoreAddresses addresses,
+            ChannelCredentials credentials,
+            HostRole role,
+            Executor callbacks) {
+        this.role = role;
         this.credentials = credentials;
         this.addresses = addresses;
         this.callbacks = callbacks;
@@ -84,8 +90,7 @@ public final class ConnectionPool implements AutoCloseable {
     StoreConnection get(long storeId) throws RemotingException {
         @Nullable HostAndPort address = addresses.of(storeId);
         if (address == null) {
-            throw new RemotingException(
-                    "store " + Long.toUnsignedString(storeId) + " has no known address");
+            throw new RemotingException(role.describe(storeId) + " has no known address");
         }
         @Nullable StoreConnection existing = connections.get(storeId);
         if (existing != null && existing.isUsableFor(address)) {
@@ -109,7 +114,8 @@ public final class ConnectionPool implements AutoCloseable {
             return existing;
         }
         StoreConnection connection =
-                new StoreConnection(storeId, address, () -> connect(address), callbacks);
+                new StoreConnection(
+                        role.describe(storeId), address, () -> connect(address), callbacks);
         connections.put(storeId, connection);
         if (existing != null) {
             existing.retire();
@@ -122,7 +128,7 @@ public final class ConnectionPool implements AutoCloseable {
                 .eventLoopGroup(eventLoops)
                 .channelType(NioSocketChannel.class)
                 .directExecutor()
-                .intercept(new BoundedResponseInterceptor())
+                .intercept(RaftServiceName.of(role), new BoundedResponseInterceptor())
                 .decompressorRegistry(RpcServer.NO_DECOMPRESSORS)
                 .maxInboundMessageSize(RpcServer.MAX_INBOUND_MESSAGE_BYTES)
                 .build();

@@ -53,7 +53,7 @@ final class StoreConnection {
     private volatile boolean broken;
 
     StoreConnection(
-            long storeId,
+            String server,
             HostAndPort address,
             Supplier<ManagedChannel> newChannel,
             Executor callbacks) {
@@ -62,7 +62,7 @@ final class StoreConnection {
         this.entriesChannel = newChannel.get();
         this.snapshotChannel = newChannel.get();
         this.channels = List.of(controlChannel, entriesChannel, snapshotChannel);
-        String name = "store " + Long.toUnsignedString(storeId) + " at " + address;
+        String name = server + " at " + address;
         this.entries = new RaftMessageStream(name, stubOf(entriesChannel)::replicate, callbacks);
         this.heartbeats = new RaftMessageStream(name, stubOf(controlChannel)::heartbeat, callbacks);
     }

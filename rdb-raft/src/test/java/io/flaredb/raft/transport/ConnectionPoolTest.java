@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.proto.raft.FrameType;
+import io.flaredb.raft.HostRole;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.shaded.jraft.rpc.InvokeCallback;
@@ -61,6 +62,7 @@ class ConnectionPoolTest {
                 new ConnectionPool(
                         store -> new HostAndPort("fe80::1%eth0", 1),
                         InsecureChannelCredentials.create(),
+                        HostRole.STORE,
                         Runnable::run)) {
             ThreadRecorder callback = new ThreadRecorder();
             connections
@@ -98,6 +100,7 @@ class ConnectionPoolTest {
                         new ConnectionPool(
                                 store -> server.address(),
                                 InsecureChannelCredentials.create(),
+                                HostRole.STORE,
                                 Runnable::run)) {
             for (int store = 1; store <= stores; store++) {
                 ThreadRecorder callback = new ThreadRecorder();

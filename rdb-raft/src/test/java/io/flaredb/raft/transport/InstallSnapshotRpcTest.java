@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.proto.raft.FrameType;
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.jraft.SnapshotLocation;
 import io.flaredb.rpc.HostAndPort;
@@ -154,7 +155,10 @@ class InstallSnapshotRpcTest {
 
     private static ConnectionPool connectTo(HostAndPort address) {
         return new ConnectionPool(
-                store -> address, InsecureChannelCredentials.create(), Runnable::run);
+                store -> address,
+                InsecureChannelCredentials.create(),
+                HostRole.STORE,
+                Runnable::run);
     }
 
     @Test

@@ -9,6 +9,7 @@ import io.flaredb.proto.raft.FetchRegionRequest;
 import io.flaredb.proto.raft.FetchRegionResponse;
 import io.flaredb.proto.raft.RaftGrpc;
 import io.flaredb.proto.raft.RegionChunk;
+import io.flaredb.raft.HostRole;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.shaded.jraft.entity.EnumOutter.EntryType;
@@ -94,7 +95,10 @@ class SlowLinkTest {
         HostAndPort address = server.address().withPort(link.port());
         connections =
                 new ConnectionPool(
-                        store -> address, InsecureChannelCredentials.create(), Runnable::run);
+                        store -> address,
+                        InsecureChannelCredentials.create(),
+                        HostRole.STORE,
+                        Runnable::run);
     }
 
     @AfterEach
