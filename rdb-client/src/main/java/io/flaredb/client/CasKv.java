@@ -33,8 +33,8 @@ public interface CasKv {
      * Sets the value of a key regardless of its version, creating the key if necessary. The version
      * advances exactly once, however often the request is retried.
      *
-     * @return the new version: the previous version plus 1 or, for a new key, a version greater
-     *     than any that the key has had
+     * @return the new version: greater than any that the key has had. For an existing key it is
+     *     normally the previous version plus 1, but versions jump after a disaster recovery
      * @throws OutcomeUnknownException if the outcome is unknown; {@code resolve()} then returns
      *     {@link WriteOutcome.Swap} with the new version, or {@link WriteOutcome.NotApplied}
      */

@@ -11,6 +11,7 @@ import io.flaredb.kv.session.SessionDelta;
 import io.flaredb.kv.session.SessionStore;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageException;
+import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.engine.StorageBatch;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -88,6 +89,24 @@ public final class ApplyBatch implements AutoCloseable {
     /** Expires the sessions that were last active before {@code beforeMillis}. */
     public void expireSessions(long beforeMillis) {
         delta().expireIdle(beforeMillis);
+    }
+
+    /** Executes {@link RaftCommand.ExpireAllSessions}. */
+    void expireAllSessions(long nowMillis) {
+        delta().expireAll(nowMillis);
+    }
+
+    /** Executes {@link RaftCommand.RaiseVersionBase}. */
+    void raiseVersionBase(long base) {
+        storage.raiseVersionBase(base);
+    }
+
+    /** Writes a CAS key's current value again, if the key exists. */
+    void renewVersion(Bytes key) {
+        CasValue current = storage.getVersioned(key);
+        if (current != null) {
+            apply(new Command.CasPut(key, current.value()));
+        }
     }
 
     /** Prefetches the versions that the idempotent CAS writes of a batch entry will compare. */

@@ -149,6 +149,21 @@ public final class KvStateMachine {
                         batch.beginEntry(entry.index()).expireSessions(beforeMillis);
                         results.add(DONE);
                     }
+                    case RaftCommand.ExpireAllSessions(long nowMillis) -> {
+                        batch.beginEntry(entry.index()).expireAllSessions(nowMillis);
+                        results.add(DONE);
+                    }
+                    case RaftCommand.RaiseVersionBase(long base) -> {
+                        batch.beginEntry(entry.index()).raiseVersionBase(base);
+                        results.add(DONE);
+                    }
+                    case RaftCommand.RenewVersions(var keys) -> {
+                        results.add(renewVersions(batch.beginEntry(entry.index()), keys));
+                        batch
+                                .commit(); // the entry is small, but the values that it rewrites
+                                           // may be large
+                        return;
+                    }
                     case RaftCommand.UpdateRegion(Bytes descriptor) -> {
                         admin.updateRegion(descriptor);
                         results.add(DONE);
@@ -162,6 +177,15 @@ public final class KvStateMachine {
                 }
             }
             batch.commit();
+        }
+    }
+
+    private static ApplyResult renewVersions(ApplyBatch batch, List<Bytes> keys) {
+        try {
+            keys.forEach(batch::renewVersion);
+            return DONE;
+        } catch (IllegalArgumentException e) {
+            return new ApplyResult.Rejected(String.valueOf(e.getMessage()));
         }
     }
 

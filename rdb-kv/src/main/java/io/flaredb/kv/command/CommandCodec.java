@@ -29,7 +29,7 @@ import java.util.List;
  * CAS increment       [u8 16][i64 delta][key]
  * </pre>
  *
- * <p>{@link RaftCommandCodec} uses tags 6, 7 and 9 to 12.
+ * <p>{@link RaftCommandCodec} uses tags 6, 7, 9 to 12 and 17 to 19.
  */
 final class CommandCodec {
     private static final byte RAW_PUT = 1;
@@ -140,7 +140,7 @@ final class CommandCodec {
         };
     }
 
-    private static int keySize(Bytes key) {
+    static int keySize(Bytes key) {
         return Short.BYTES + key.size();
     }
 
@@ -149,7 +149,7 @@ final class CommandCodec {
     }
 
     /** A truncated size would make the followers apply a different key than the leader. */
-    private static ByteBuffer putKey(ByteBuffer out, Bytes key) {
+    static ByteBuffer putKey(ByteBuffer out, Bytes key) {
         if (key.size() > MAX_ENCODED_KEY_BYTES) {
             throw new IllegalArgumentException(
                     "key is " + key.size() + " bytes; the maximum is " + SizeLimits.MAX_KEY_BYTES);
@@ -178,7 +178,7 @@ final class CommandCodec {
         }
     }
 
-    private static Bytes getKey(ByteBuffer in) {
+    static Bytes getKey(ByteBuffer in) {
         return getBytes(in, Short.toUnsignedInt(in.getShort()));
     }
 

@@ -17,7 +17,14 @@ public sealed interface RaftCommand {
             case Write(Command command) -> command.addsData();
             case IdempotentWrite write -> write.command().addsData();
             case Batch(List<ClientCommand> parts) -> parts.stream().anyMatch(RaftCommand::addsData);
-            case ResolveWrite _, ExpireSessions _, UpdateRegion _, ComputeHash _ -> false;
+            case ResolveWrite _,
+                    ExpireSessions _,
+                    UpdateRegion _,
+                    ComputeHash _,
+                    RaiseVersionBase _,
+                    RenewVersions _,
+                    ExpireAllSessions _ ->
+                    false;
         };
     }
 
@@ -69,4 +76,31 @@ public sealed interface RaftCommand {
 
     /** Makes every replica compute a checksum of the region at this log index. */
     record ComputeHash(long checkId) implements RaftCommand {}
+
+    /**
+     * Makes every later write assign a version above {@code base}, which is unsigned. Stored
+     * entries keep their versions. The base never decreases.
+     */
+    record RaiseVersionBase(long base) implements RaftCommand {}
+
+    /**
+     * Gives CAS keys their next versions without changing their values. Absent keys stay absent.
+     *
+     * @param keys at most {@link #MAX_KEYS} keys
+     */
+    record RenewVersions(List<Bytes> keys) implements RaftCommand {
+        /** The maximum number of keys in one entry. Their values are held in memory together. */
+        public static final int MAX_KEYS = 32;
+
+        public RenewVersions {
+            keys = List.copyOf(keys);
+        }
+    }
+
+    /**
+     * Expires every stored session, and every unknown session that started before {@code
+     * nowMillis}. A retry of an earlier write is then rejected instead of being executed or
+     * deduplicated.
+     */
+    record ExpireAllSessions(long nowMillis) implements RaftCommand {}
 }

@@ -18,6 +18,9 @@ import java.util.List;
  * resolve write     [u8 10][request id][u64 now ms]
  * expire sessions   [u8 11][u64 before ms]
  * batch             [u8 12][u32 count] count x [u32 size][write, idempotent write or resolve write]
+ * version base      [u8 17][u64 base]
+ * renew versions    [u8 18][u32 count] count x [u16 key size][key]
+ * expire all        [u8 19][u64 now ms]
  *
  * request id        [u64 client id][u64 session start ms][u64 sequence][u64 lowest in flight]
  * </pre>
@@ -32,6 +35,9 @@ public final class RaftCommandCodec {
     private static final byte RESOLVE_WRITE = 10;
     private static final byte EXPIRE_SESSIONS = 11;
     private static final byte BATCH = 12;
+    private static final byte RAISE_VERSION_BASE = 17;
+    private static final byte RENEW_VERSIONS = 18;
+    private static final byte EXPIRE_ALL_SESSIONS = 19;
 
     /** The tag, the request ID and the time. */
     private static final int SESSION_HEADER_BYTES = 1 + 4 * Long.BYTES + Long.BYTES;
@@ -61,7 +67,13 @@ public final class RaftCommandCodec {
                 }
                 yield size;
             }
-            case RaftCommand.ExpireSessions _, RaftCommand.ComputeHash _ -> 1 + Long.BYTES;
+            case RaftCommand.ExpireSessions _,
+                    RaftCommand.ComputeHash _,
+                    RaftCommand.RaiseVersionBase _,
+                    RaftCommand.ExpireAllSessions _ ->
+                    1 + Long.BYTES;
+            case RaftCommand.RenewVersions(var keys) ->
+                    1 + Integer.BYTES + keys.stream().mapToInt(CommandCodec::keySize).sum();
             case RaftCommand.UpdateRegion(Bytes descriptor) -> 1 + descriptor.size();
         };
     }
@@ -84,6 +96,15 @@ public final class RaftCommandCodec {
             case RaftCommand.UpdateRegion(Bytes descriptor) ->
                     out.put(UPDATE_REGION).put(descriptor.unsafeArray());
             case RaftCommand.ComputeHash(long checkId) -> out.put(COMPUTE_HASH).putLong(checkId);
+            case RaftCommand.RaiseVersionBase(long base) ->
+                    out.put(RAISE_VERSION_BASE).putLong(base);
+            case RaftCommand.RenewVersions(var keys) -> {
+                out.put(RENEW_VERSIONS).putInt(keys.size());
+                keys.forEach(key -> CommandCodec.putKey(out, key));
+                yield out;
+            }
+            case RaftCommand.ExpireAllSessions(long nowMillis) ->
+                    out.put(EXPIRE_ALL_SESSIONS).putLong(nowMillis);
         };
     }
 
@@ -127,8 +148,23 @@ public final class RaftCommandCodec {
             case RESOLVE_WRITE -> new RaftCommand.ResolveWrite(getId(in), in.getLong());
             case EXPIRE_SESSIONS -> new RaftCommand.ExpireSessions(in.getLong());
             case BATCH -> getBatch(in);
+            case RAISE_VERSION_BASE -> new RaftCommand.RaiseVersionBase(in.getLong());
+            case RENEW_VERSIONS -> getRenewVersions(in);
+            case EXPIRE_ALL_SESSIONS -> new RaftCommand.ExpireAllSessions(in.getLong());
             default -> new RaftCommand.Write(CommandCodec.get(tag, in));
         };
+    }
+
+    private static RaftCommand getRenewVersions(ByteBuffer in) {
+        int count = in.getInt();
+        if (count < 0 || count > RaftCommand.RenewVersions.MAX_KEYS) {
+            throw new BufferUnderflowException();
+        }
+        List<Bytes> keys = new ArrayList<>(count);
+        for (int i = 0; i < count; i++) {
+            keys.add(CommandCodec.getKey(in));
+        }
+        return new RaftCommand.RenewVersions(keys);
     }
 
     private static RaftCommand getBatch(ByteBuffer in) {

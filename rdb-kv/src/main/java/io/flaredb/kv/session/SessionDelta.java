@@ -97,6 +97,11 @@ public final class SessionDelta {
         table.expireIdle(beforeMillis, this);
     }
 
+    /** Expires every stored session, and every other one that started before {@code nowMillis}. */
+    public void expireAll(long nowMillis) {
+        table.expireAll(nowMillis, this);
+    }
+
     /** Publishes the table's idle time to other threads. Call it after the batch is committed. */
     public void committed() {
         table.publishIdleTime();

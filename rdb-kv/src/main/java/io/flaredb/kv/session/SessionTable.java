@@ -166,6 +166,12 @@ final class SessionTable {
         }
     }
 
+    /** Expires every stored session, and every other one that started before {@code nowMillis}. */
+    void expireAll(long nowMillis, SessionDelta changes) {
+        List.copyOf(sessions.values()).forEach(session -> evict(session, changes));
+        retainedFromMillis = Math.max(retainedFromMillis, nowMillis);
+    }
+
     private void evict(SessionState session, SessionDelta changes) {
         sessions.remove(session.id());
         expired(session, changes);

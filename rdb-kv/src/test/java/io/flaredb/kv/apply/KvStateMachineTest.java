@@ -191,4 +191,60 @@ final class KvStateMachineTest extends StateMachineFixture {
         assertThat(results).containsExactly(new ApplyResult.Done(), new ApplyResult.Done());
         assertThat(admin.calls).containsExactly("updateRegion r", "computeHash 9 at 2");
     }
+
+    @Test
+    void everyKindOfWriteContinuesAboveTheVersionBase() {
+        Bytes counter = Bytes.utf8("c");
+        Bytes created = Bytes.utf8("d");
+        run(
+                write(new Command.CasPut(A, VALUE)),
+                write(new Command.CasPut(B, VALUE)),
+                new RaftCommand.RaiseVersionBase(100),
+                new RaftCommand.RaiseVersionBase(50));
+        reopen();
+        createMachine();
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(1, VALUE));
+
+        run(
+                write(new Command.CompareAndSwap(A, 1, VALUE)),
+                write(new Command.CasPut(A, VALUE)),
+                write(new Command.CasBatch(List.of(new CasStep.Swap(B, 1, VALUE)))),
+                write(new Command.CasIncrement(counter, 1)),
+                write(new Command.CompareAndSwap(created, 0, VALUE)));
+        assertThat(engine.scanVersioned(RANGE, 10, 1_000).entries())
+                .map(CasEntry::version)
+                .containsExactly(102L, 101L, 101L, 101L);
+
+        run(write(new Command.CompareAndDelete(A, 102)), write(new Command.CasPut(A, VALUE)));
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(103, VALUE));
+    }
+
+    @Test
+    void renewingVersionsKeepsValuesAndCreatesNoKey() {
+        run(
+                write(new Command.CasPut(A, VALUE)),
+                new RaftCommand.RaiseVersionBase(100),
+                new RaftCommand.RenewVersions(List.of(A, B)));
+
+        assertThat(engine.scanVersioned(RANGE, 10, 1_000).entries())
+                .containsExactly(new CasEntry(A, 101, VALUE));
+    }
+
+    @Test
+    void expiringAllSessionsRejectsRetriesWithAndWithoutARecord() {
+        Command put = new Command.CasPut(A, VALUE);
+        run(idempotent(1, put), new RaftCommand.ExpireAllSessions(5_000));
+        reopen();
+        createMachine();
+
+        List<ApplyResult> results =
+                run(
+                        idempotent(1, put),
+                        idempotent(2, put),
+                        new RaftCommand.IdempotentWrite(
+                                new ClientRequestId(2, 4_999, 1, 1), 6_000, put));
+
+        assertThat(results).containsOnly(new ApplyResult.Completed(new DedupResult.Expired(5_000)));
+        assertThat(engine.getVersioned(A)).isEqualTo(new CasValue(1, VALUE));
+    }
 }

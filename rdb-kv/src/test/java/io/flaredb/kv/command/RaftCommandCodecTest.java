@@ -61,6 +61,9 @@ class RaftCommandCodecTest {
                                         new Command.RawDelete(KEY)),
                                 new RaftCommand.ResolveWrite(new ClientRequestId(5, 0, 1, 0), -1))),
                 new RaftCommand.ExpireSessions(1_700_000_000_000L),
+                new RaftCommand.RaiseVersionBase(-2),
+                new RaftCommand.RenewVersions(List.of(KEY, Bytes.utf8("other"))),
+                new RaftCommand.ExpireAllSessions(1_700_000_000_000L),
                 new RaftCommand.UpdateRegion(Bytes.utf8("region")),
                 new RaftCommand.ComputeHash(-7));
     }

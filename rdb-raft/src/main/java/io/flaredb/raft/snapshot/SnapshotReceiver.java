@@ -255,7 +255,8 @@ final class SnapshotReceiver extends SnapshotCopier
                         new ApplyState(
                                 receivedHeader.getAppliedIndex(),
                                 receivedHeader.getVersionFloor(),
-                                receivedHeader.getHighestVersion()),
+                                receivedHeader.getHighestVersion(),
+                                receivedHeader.getVersionBase()),
                         files),
                 receivedHeader.getDescription().toByteArray(),
                 Objects.requireNonNull(directory));

@@ -205,6 +205,8 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                                                     snapshotFiles.applyState().versionFloor())
                                             .setHighestVersion(
                                                     snapshotFiles.applyState().highestVersion())
+                                            .setVersionBase(
+                                                    snapshotFiles.applyState().versionBase())
                                             .setSizeBytes(sizeBytes(directory))
                                             .setSnapshot(ByteString.copyFrom(encodedMeta))
                                             .setDescription(

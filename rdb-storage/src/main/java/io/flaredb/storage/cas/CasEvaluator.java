@@ -27,6 +27,8 @@ import org.jspecify.annotations.Nullable;
  *   <li>Creating a key assigns the region's version floor plus one.
  *   <li>Deleting a key raises the floor to that key's version.
  *   <li>Deleting a range raises the floor to the highest version ever assigned in the region.
+ *   <li>If the key's version or the floor is below the region's version base, the base takes its
+ *       place: {@code next = max(version or floor, base) + 1}.
  * </ul>
  *
  * <p>A key therefore never has the same version twice, and no tombstones are needed. Each write
@@ -51,6 +53,7 @@ public final class CasEvaluator {
 
     private long versionFloor;
     private long highestVersion;
+    private long versionBase;
 
     // The last committed value that was read. Conflicts on a contended key share one copy.
     private @Nullable Bytes lastReadKey;
@@ -61,6 +64,7 @@ public final class CasEvaluator {
         this.committed = committed;
         this.versionFloor = state.versionFloor();
         this.highestVersion = state.highestVersion();
+        this.versionBase = state.versionBase();
     }
 
     /** Writes the key unconditionally and returns its new version. */
@@ -134,9 +138,14 @@ public final class CasEvaluator {
         versionFloor = maxUnsigned(versionFloor, highestVersion);
     }
 
+    /** Raises the version base. A value below the current base has no effect. */
+    public void raiseVersionBase(long base) {
+        versionBase = maxUnsigned(versionBase, base);
+    }
+
     /** Returns the region's apply state after the writes so far. */
     public ApplyState applyState(long appliedIndex) {
-        return new ApplyState(appliedIndex, versionFloor, highestVersion);
+        return new ApplyState(appliedIndex, versionFloor, highestVersion, versionBase);
     }
 
     /** Adds the net effect of the batch to {@code writes}. */
@@ -166,7 +175,7 @@ public final class CasEvaluator {
     }
 
     private long nextVersion(Bytes key, long currentVersion) {
-        long last = currentVersion == 0 ? versionFloor : currentVersion;
+        long last = maxUnsigned(currentVersion == 0 ? versionFloor : currentVersion, versionBase);
         if (last == -1L) {
             throw new IllegalArgumentException(
                     "key " + key + " has no version left above " + Long.toUnsignedString(last));

@@ -159,6 +159,15 @@ public final class StorageBatch implements AutoCloseable {
     }
 
     /**
+     * Makes every later write in the region assign a version above {@code base}, which is unsigned.
+     * Stored entries keep their versions. The base never decreases.
+     */
+    public void raiseVersionBase(long base) {
+        checkOpen();
+        cas.raiseVersionBase(base);
+    }
+
+    /**
      * Adds changes to the column families that are keyed by region. The engine replicates these
      * entries without interpreting them.
      *

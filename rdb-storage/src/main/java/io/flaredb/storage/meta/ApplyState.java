@@ -1,20 +1,23 @@
 package io.flaredb.storage.meta;
 
 /**
- * The applied index and the version counters of a region. All three are unsigned, start at 0, and
- * are written atomically with the data that they describe.
+ * The applied index and the version counters of a region. All are unsigned, start at 0, and are
+ * written atomically with the data that they describe.
  *
  * @param appliedIndex the index of the last applied log entry
  * @param versionFloor the deleted-version high-water mark: at least the version of every CAS entry
  *     ever deleted in the region. A newly created key gets the next higher version
  * @param highestVersion the highest version ever assigned in the region. A range deletion raises
  *     the floor to this value, so it does not need to read the entries that it deletes
+ * @param versionBase every version that the region assigns is above this value. It is raised when
+ *     the region may have lost writes, so that their versions are not assigned again
  */
-public record ApplyState(long appliedIndex, long versionFloor, long highestVersion) {
+public record ApplyState(
+        long appliedIndex, long versionFloor, long highestVersion, long versionBase) {
     /** The state of a region that has applied nothing. */
-    public static final ApplyState NONE = new ApplyState(0, 0, 0);
+    public static final ApplyState NONE = new ApplyState(0, 0, 0, 0);
 
     public ApplyState withAppliedIndex(long index) {
-        return new ApplyState(index, versionFloor, highestVersion);
+        return new ApplyState(index, versionFloor, highestVersion, versionBase);
     }
 }

@@ -47,7 +47,8 @@ public record RegionMetadata(
         return new ApplyState(
                 readU64(store, options, new StateKey(region, StateKey.Kind.APPLIED_INDEX)),
                 readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_FLOOR)),
-                readU64(store, options, new StateKey(region, StateKey.Kind.HIGHEST_VERSION)));
+                readU64(store, options, new StateKey(region, StateKey.Kind.HIGHEST_VERSION)),
+                readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_BASE)));
     }
 
     private static long readU64(RocksStore store, ReadOptions options, StateKey key) {
@@ -66,6 +67,9 @@ public record RegionMetadata(
         }
         if (to.highestVersion() != from.highestVersion()) {
             writes.add(putU64(region, StateKey.Kind.HIGHEST_VERSION, to.highestVersion()));
+        }
+        if (to.versionBase() != from.versionBase()) {
+            writes.add(putU64(region, StateKey.Kind.VERSION_BASE, to.versionBase()));
         }
     }
 

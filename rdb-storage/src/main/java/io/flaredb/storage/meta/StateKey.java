@@ -27,12 +27,13 @@ import java.nio.ByteBuffer;
  * 10 installing        empty: a snapshot install is in progress; [u8 1]: the replica is being
  *                      destroyed; absent: neither
  * 11 highest version   [u64 BE]; absent: 0
+ * 12 version base      [u64 BE]; absent: 0
  * </pre>
  *
- * <p>The apply state of a replicated region (kinds 4, 5 and 11) is written without the WAL, like
- * the data that it describes, and reaches disk in the same atomic flush. All other keys are written
- * to the WAL and synced. They can share a column family because no key is written both ways while
- * its region is replicated, so WAL replay never changes the apply state.
+ * <p>The apply state of a replicated region (kinds 4, 5, 11 and 12) is written without the WAL,
+ * like the data that it describes, and reaches disk in the same atomic flush. All other keys are
+ * written to the WAL and synced. They can share a column family because no key is written both ways
+ * while its region is replicated, so WAL replay never changes the apply state.
  */
 public record StateKey(RegionId region, Kind kind) {
     private static final int SIZE_BYTES = Long.BYTES + 1;
@@ -51,7 +52,8 @@ public record StateKey(RegionId region, Kind kind) {
         RAFT_LOG_ENGINE(7),
         SNAPSHOT(9),
         INSTALLING(10),
-        HIGHEST_VERSION(11);
+        HIGHEST_VERSION(11),
+        VERSION_BASE(12);
 
         private final int code;
 

@@ -63,6 +63,10 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
             ApplyState state = RegionMetadata.readApplyState(store, options, region);
             hasher.add(StateValue.ofU64(state.versionFloor()));
             hasher.add(StateValue.ofU64(state.highestVersion()));
+            if (state.versionBase()
+                    != 0) { // keeps the checksum comparable with that of older releases
+                hasher.add(StateValue.ofU64(state.versionBase()));
+            }
             return new RegionChecksum(
                     hasher.value(),
                     counts.getOrDefault(ColumnFamily.RAW, 0L),

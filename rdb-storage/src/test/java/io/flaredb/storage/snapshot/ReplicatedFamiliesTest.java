@@ -118,4 +118,22 @@ final class ReplicatedFamiliesTest extends EngineFixture {
                     });
         }
     }
+
+    @Test
+    void snapshotAndChecksumIncludeTheVersionBase() {
+        swap("b", 0, "1");
+        long withoutBase = checksum(engine, REGION, RANGE);
+        write(engine, batch -> batch.raiseVersionBase(100));
+        assertThat(checksum(engine, REGION, RANGE)).isNotEqualTo(withoutBase);
+
+        try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
+            installInto(other);
+            assertThat(checksum(other, REGION, RANGE)).isEqualTo(checksum(engine, REGION, RANGE));
+            write(
+                    other,
+                    batch ->
+                            assertThat(batch.putVersioned(Bytes.utf8("b"), Bytes.EMPTY))
+                                    .isEqualTo(101));
+        }
+    }
 }
