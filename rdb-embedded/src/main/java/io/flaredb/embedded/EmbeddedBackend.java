@@ -16,6 +16,7 @@ import io.flaredb.client.spi.ClusterInfoMapper;
 import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.pd.driver.PlacementDriver;
+import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.request.RequestFailure;
@@ -27,7 +28,8 @@ import java.util.function.Supplier;
 
 /** The backend for a store and a placement driver that run in this process. Thread-safe. */
 final class EmbeddedBackend implements Backend {
-    private final PlacementDriver driver;
+    private final PdNode pd;
+    private final PlacementDriver driver; // The only member leads until it fails or is closed.
     private final StoreNode node;
     private final FatalErrorLatch fatal;
     private final RetryLoop retry;
@@ -38,8 +40,9 @@ final class EmbeddedBackend implements Backend {
      *
      * @param timer must remain open until this backend is closed
      */
-    EmbeddedBackend(PlacementDriver driver, StoreNode node, FatalErrorLatch fatal, Timer timer) {
-        this.driver = driver;
+    EmbeddedBackend(PdNode pd, StoreNode node, FatalErrorLatch fatal, Timer timer) {
+        this.pd = pd;
+        this.driver = pd.leader();
         this.node = node;
         this.fatal = fatal;
         this.retry = new RetryLoop(timer);
@@ -152,6 +155,6 @@ final class EmbeddedBackend implements Backend {
     public void close() {
         retry.close();
         node.close();
-        driver.close();
+        pd.close();
     }
 }

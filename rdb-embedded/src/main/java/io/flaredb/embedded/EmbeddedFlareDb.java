@@ -8,9 +8,11 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.EmbeddedProvider;
+import io.flaredb.pd.PdOptions;
+import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
+import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.meta.Region;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.placement.PdException;
@@ -37,8 +39,6 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
 
     private static final Duration FAILURE_CHECK_INTERVAL = Duration.ofMillis(100);
 
-    private final ServerEnvironment driverOptions = ServerEnvironment.DEFAULT;
-
     /**
      * Allows data loss at startup, because there is no other replica from which to recover lost
      * writes.
@@ -58,24 +58,35 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
         try {
             prepareDirectory(dataDir);
             FatalErrorLatch fatal = new FatalErrorLatch();
-            PlacementDriver driver =
-                    PlacementDriver.open(dataDir.resolve("pd"), driverOptions, fatal);
+            PdNode pd = PdNode.openInProcess(dataDir.resolve("pd"), PdOptions.defaults(), fatal);
             try {
-                return openStore(dataDir.resolve("store"), driver, fatal, timer);
+                requireOnlyMember(dataDir, pd);
+                return openStore(dataDir.resolve("store"), pd, fatal, timer);
             } catch (RuntimeException | Error e) {
-                driver.close();
+                pd.close();
                 throw e;
             }
         } catch (io.flaredb.storage.DataCorruptionException e) {
             throw new CorruptionException(String.valueOf(e.getMessage()), e);
-        } catch (StorageException | PdException e) {
+        } catch (StorageException | PdException | PlacementDriverException e) {
             checkNotInterrupted(dataDir); // an interrupt can surface as an I/O error
             throw new RequestRejectedException(String.valueOf(e.getMessage()), e);
         }
     }
 
-    private Backend openStore(
-            Path dataDir, PlacementDriver driver, FatalErrorLatch fatal, Timer timer) {
+    private static void requireOnlyMember(Path dataDir, PdNode pd) {
+        if (!pd.confirmLeadership().isCompletedExceptionally()) {
+            return;
+        }
+        throw new RequestRejectedException(
+                "data directory "
+                        + dataDir
+                        + " belongs to a placement driver with several members; embedded mode"
+                        + " supports only one");
+    }
+
+    private Backend openStore(Path dataDir, PdNode pd, FatalErrorLatch fatal, Timer timer) {
+        PlacementDriver driver = pd.leader();
         if (!DataDirectory.isDataDirectory(dataDir) && !driver.stores().isEmpty()) {
             // A new store would be empty, and would stay registered with the placement driver
             // permanently.
@@ -104,7 +115,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             requireAllKeysLocal(dataDir, node);
             node.start();
             awaitStart(dataDir, node, fatal);
-            return new EmbeddedBackend(driver, node, fatal, timer);
+            return new EmbeddedBackend(pd, node, fatal, timer);
         } catch (RuntimeException | Error e) {
             node.close();
             throw e;

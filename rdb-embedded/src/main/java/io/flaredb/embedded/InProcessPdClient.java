@@ -66,7 +66,8 @@ record InProcessPdClient(PlacementDriver driver) implements PdClient {
         } catch (PlacementDriverException e) {
             String message = String.valueOf(e.getMessage());
             throw switch (e) {
-                case PlacementDriverException.Unavailable _ -> PdException.unreachable(message, e);
+                case PlacementDriverException.Unavailable _, PlacementDriverException.NotLeader _ ->
+                        PdException.unreachable(message, e);
                 case PlacementDriverException.AddressTaken _ ->
                         PdException.addressTaken(message, e);
                 case PlacementDriverException.InvalidRequest _,

@@ -75,7 +75,7 @@ class ArchitectureTest {
         "storage,  'bytes'",
         "kv,       'bytes storage'",
         "raft,     'bytes proto rpc storage'",
-        "pd,       'bytes proto rpc storage'",
+        "pd,       'bytes proto rpc storage raft'",
         "server,   'bytes proto rpc storage kv raft'",
         "client,   'bytes proto'",
         "embedded, 'bytes proto rpc storage pd server client'",

@@ -1,15 +1,25 @@
 package io.flaredb.pd;
 
+import io.flaredb.rpc.ServerEnvironment;
 import java.time.Duration;
 
 /**
- * The settings of a placement driver process. Only the leader's settings take effect, so all
- * members should have the same.
+ * The settings of one placement driver member. Start from {@link #defaults}; each {@code with}
+ * method returns a modified copy. All members should have the same settings.
  *
+ * @param environment the clock, metrics registry and credentials
  * @param maxStoreDownTime how long a store may miss heartbeats before it is down and its replicas
- *     are rebuilt on other stores; between 3 s and 1 day
+ *     are rebuilt on other stores; between 3 s and 1 day. Only the leader's value takes effect
+ * @param electionTimeout the time without a message from the leader after which a member starts an
+ *     election; 100 ms to 60 s
+ * @param snapshotCount the number of applied entries that triggers log compaction; at least 1
  */
-public record PdOptions(Duration maxStoreDownTime) {
+public record PdOptions(
+        ServerEnvironment environment,
+        Duration maxStoreDownTime,
+        Duration electionTimeout,
+        long snapshotCount) {
+
     /** Longer than the interval between a store's heartbeats. */
     public static final Duration MIN_STORE_DOWN_TIME = Duration.ofSeconds(3);
 
@@ -23,11 +33,26 @@ public record PdOptions(Duration maxStoreDownTime) {
         }
     }
 
+    /** Returns the default settings in {@link ServerEnvironment#DEFAULT}. */
     public static PdOptions defaults() {
-        return new PdOptions(Duration.ofMinutes(5));
+        // A restart replays the log since the last compaction, so the log is kept short.
+        return new PdOptions(
+                ServerEnvironment.DEFAULT, Duration.ofMinutes(5), Duration.ofMillis(500), 2_000);
+    }
+
+    public PdOptions withEnvironment(ServerEnvironment value) {
+        return new PdOptions(value, maxStoreDownTime, electionTimeout, snapshotCount);
     }
 
     public PdOptions withMaxStoreDownTime(Duration value) {
-        return new PdOptions(value);
+        return new PdOptions(environment, value, electionTimeout, snapshotCount);
+    }
+
+    public PdOptions withElectionTimeout(Duration value) {
+        return new PdOptions(environment, maxStoreDownTime, value, snapshotCount);
+    }
+
+    public PdOptions withSnapshotCount(long value) {
+        return new PdOptions(environment, maxStoreDownTime, electionTimeout, value);
     }
 }

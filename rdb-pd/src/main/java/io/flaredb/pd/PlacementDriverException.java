@@ -73,6 +73,23 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         }
     }
 
+    /** This server is not the leader of the placement driver. The request had no effect. */
+    public static final class NotLeader extends PlacementDriverException {
+        private static final long serialVersionUID = 1L;
+
+        private final String leaderAddress;
+
+        public NotLeader(String leaderAddress, String message) {
+            super(message, null);
+            this.leaderAddress = leaderAddress;
+        }
+
+        /** Returns the leader's "host:port", or an empty string if it is unknown. */
+        public String leaderAddress() {
+            return leaderAddress;
+        }
+    }
+
     /**
      * The change could not be written, and its outcome is unknown. Every request is safe to retry.
      */

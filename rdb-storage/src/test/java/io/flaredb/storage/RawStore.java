@@ -35,6 +35,18 @@ public final class RawStore {
         }
     }
 
+    public static void delete(Path dir, ColumnFamily family, Bytes key) {
+        try (DataDirectory directory = DataDirectory.lock(dir);
+                RocksStore database =
+                        RocksStore.open(directory, StorageOptions.defaults(), new RowCache(0));
+                WriteBatch batch = new WriteBatch()) {
+            batch.delete(database.handle(family), key.unsafeArray());
+            database.write(batch);
+        } catch (RocksDBException e) {
+            throw new AssertionError(e);
+        }
+    }
+
     public static byte @Nullable [] get(Path dir, ColumnFamily family, Bytes key) {
         try (DataDirectory directory = DataDirectory.lock(dir);
                 RocksStore database =

@@ -55,8 +55,9 @@ public final class PdCommand extends DaemonCommand {
                 PlacementDriverServer.start(
                         address,
                         dataDir,
-                        storeDownTime.applyTo(PdOptions.defaults()),
-                        serverEnvironment(DescriptorBudget.Servers.PD),
+                        storeDownTime
+                                .applyTo(PdOptions.defaults())
+                                .withEnvironment(serverEnvironment(DescriptorBudget.Servers.PD)),
                         daemon::fail);
         return new Daemon.Servers(
                 "flaredb pd ready: "

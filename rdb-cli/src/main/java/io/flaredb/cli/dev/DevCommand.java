@@ -127,8 +127,7 @@ public final class DevCommand extends DaemonCommand {
                 PlacementDriverServer.start(
                         pdAddress,
                         directory.pd(),
-                        storeDownTime.applyTo(PdOptions.defaults()),
-                        environment,
+                        storeDownTime.applyTo(PdOptions.defaults()).withEnvironment(environment),
                         daemon::fail);
         StoreServer store;
         try {

@@ -25,35 +25,28 @@ import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.ServerEnvironment;
-import io.flaredb.storage.StorageOptions;
-import io.flaredb.storage.engine.StorageEngine;
-import io.flaredb.storage.meta.ProcessRole;
-import io.flaredb.storage.meta.StoreIdentity;
-import java.nio.file.Path;
-import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.UUID;
-import java.util.function.Consumer;
 
 /**
- * The placement driver (PD): allocates timestamps, keeps the store registry, and maps keys to
- * regions.
+ * The leader of the placement driver (PD) during one term: allocates timestamps, keeps the store
+ * registry, and maps keys to regions. Each term has a new instance, which starts with the committed
+ * metadata and without any other state.
  *
  * <p>Thread-safe. Timestamp allocation and lookups never wait for the disk. Methods that modify
  * metadata ({@link #registerStore}, {@link #bootstrap}, {@link #allocatePeerId} and the heartbeats)
  * are serialized, block until their change is durable, and are safe to retry. Parameters and
  * results are the messages of pdpb.proto, so embedded and remote calls have the same semantics.
  *
+ * <p>A deposed leader cannot commit a change, but it may not know yet that it is deposed. Its
+ * lookups, rejections and timestamps are then stale, so a server must confirm the leadership first.
+ *
  * <p>A rejected request throws {@link PlacementDriverException}.
  */
 public final class PlacementDriver implements AutoCloseable {
     /** The maximum number of regions that {@link #scanRegions} returns. */
     public static final int MAX_SCAN_REGIONS = 10_000;
-
-    /** The caches are small because {@link ClusterState} holds all metadata in memory. */
-    static final StorageOptions STORAGE = new StorageOptions(8 << 20, 0, 4 << 20);
 
     /** How far the persisted high-water mark runs ahead of the allocated timestamps. */
     private static final Duration TSO_AHEAD = Duration.ofSeconds(3);
@@ -71,7 +64,6 @@ public final class PlacementDriver implements AutoCloseable {
             "one process is using a copy of the other's data directory; stop one of them";
 
     private final ServerEnvironment environment;
-    private final StorageEngine engine;
     private final long clusterId;
     private final MetadataStore state;
     private final HeartbeatTracker liveness;
@@ -87,12 +79,10 @@ public final class PlacementDriver implements AutoCloseable {
     private PlacementDriver(
             ServerEnvironment environment,
             PdOptions options,
-            StorageEngine engine,
             long clusterId,
             MetadataStore state,
             TimestampOracle oracle) {
         this.environment = environment;
-        this.engine = engine;
         this.clusterId = clusterId;
         this.state = state;
         this.liveness = new HeartbeatTracker(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
@@ -108,39 +98,15 @@ public final class PlacementDriver implements AutoCloseable {
     }
 
     /**
-     * Opens the placement driver's data directory. Creates a new cluster if the directory is
-     * missing or empty.
+     * Starts the leader of a term. Blocks until it has committed a new timestamp high-water mark.
      *
-     * @param onFatal called when corruption is detected, from any thread and possibly more than
-     *     once. It must shut the placement driver down and must not block
-     * @throws io.flaredb.storage.StorageException if the directory is in use, does not belong to a
-     *     placement driver, or cannot be read or written
-     * @throws IllegalStateException if the directory contains an entry that is not placement driver
-     *     metadata
+     * @throws PlacementDriverException if the mark cannot be committed
      */
-    public static PlacementDriver open(
-            Path dataDir, ServerEnvironment environment, Consumer<Throwable> onFatal) {
-        return open(dataDir, PdOptions.defaults(), environment, onFatal);
-    }
-
-    /** Like {@link #open(Path, ServerEnvironment, Consumer)}, with explicit options. */
-    public static PlacementDriver open(
-            Path dataDir,
-            PdOptions options,
-            ServerEnvironment environment,
-            Consumer<Throwable> onFatal) {
-        StorageEngine engine = StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
-        try {
-            StoreIdentity identity = engine.identity().orElseGet(() -> createCluster(engine));
-            MetadataStore state = new MetadataStore(engine, onFatal);
-            TimestampOracle oracle =
-                    TimestampOracle.start(state, environment.clock()::currentTimeMillis, TSO_AHEAD);
-            return new PlacementDriver(
-                    environment, options, engine, identity.clusterId(), state, oracle);
-        } catch (RuntimeException | Error e) {
-            engine.close();
-            throw e;
-        }
+    public static PlacementDriver start(long clusterId, MetadataStore state, PdOptions options) {
+        ServerEnvironment environment = options.environment();
+        TimestampOracle oracle =
+                TimestampOracle.start(state, environment.clock()::currentTimeMillis, TSO_AHEAD);
+        return new PlacementDriver(environment, options, clusterId, state, oracle);
     }
 
     /** Returns the cluster ID, a random positive number. */
@@ -411,26 +377,10 @@ public final class PlacementDriver implements AutoCloseable {
         }
     }
 
-    /**
-     * Stops allocating timestamps, waits for in-flight changes, and closes the data directory.
-     * Idempotent.
-     */
+    /** Stops allocating timestamps and stops the term's threads. Idempotent. */
     @Override
     public void close() {
         oracle.close();
-        engine.close();
-    }
-
-    private static StoreIdentity createCluster(StorageEngine engine) {
-        SecureRandom random = new SecureRandom();
-        StoreIdentity identity =
-                new StoreIdentity(
-                        ProcessRole.PLACEMENT_DRIVER,
-                        UUID.randomUUID(),
-                        random.nextLong(1, Long.MAX_VALUE),
-                        0);
-        engine.writeIdentity(identity);
-        return identity;
     }
 
     private static StoreRecord requireStore(ClusterState state, long id) {

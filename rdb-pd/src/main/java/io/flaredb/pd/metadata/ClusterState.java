@@ -28,6 +28,7 @@ import org.jspecify.annotations.Nullable;
  * @param regions the routes by start key, without store addresses; empty before bootstrap
  * @param config the cluster's settings
  * @param steps the scheduler steps in flight, by region ID in unsigned order
+ * @param members the members of the placement driver
  */
 public record ClusterState(
         long nextStoreId,
@@ -35,9 +36,10 @@ public record ClusterState(
         NavigableMap<Long, StoreRecord> stores,
         NavigableMap<Bytes, RegionRoute> regions,
         ClusterConfig config,
-        NavigableMap<Long, ScheduledStep> steps) {
+        NavigableMap<Long, ScheduledStep> steps,
+        MemberList members) {
 
-    /** Creates a state with default settings and no steps in flight. */
+    /** Creates a state with default settings, no steps in flight and no members. */
     public ClusterState(
             long nextStoreId,
             long nextPeerId,
@@ -49,7 +51,8 @@ public record ClusterState(
                 stores,
                 regions,
                 ClusterConfig.getDefaultInstance(),
-                new TreeMap<>(Long::compareUnsigned));
+                new TreeMap<>(Long::compareUnsigned),
+                MemberList.EMPTY);
     }
 
     /** Returns whether the initial regions have been created. */
@@ -119,14 +122,20 @@ public record ClusterState(
         changed.put(store.id(), store);
         boolean isNew = store.id() == nextStoreId;
         return new ClusterState(
-                isNew ? nextStoreId + 1 : nextStoreId, nextPeerId, changed, regions, config, steps);
+                isNew ? nextStoreId + 1 : nextStoreId,
+                nextPeerId,
+                changed,
+                regions,
+                config,
+                steps,
+                members);
     }
 
     /** Removes a store. Its ID is never reused. */
     public ClusterState withoutStore(long id) {
         NavigableMap<Long, StoreRecord> changed = new TreeMap<>(stores);
         changed.remove(id);
-        return new ClusterState(nextStoreId, nextPeerId, changed, regions, config, steps);
+        return new ClusterState(nextStoreId, nextPeerId, changed, regions, config, steps, members);
     }
 
     public ClusterState withRegion(RegionRoute route) {
@@ -142,28 +151,40 @@ public record ClusterState(
                 stores,
                 changed,
                 config,
-                steps);
+                steps,
+                members);
     }
 
     public ClusterState withInitialRegions(List<RegionRoute> routes) {
         NavigableMap<Bytes, RegionRoute> first = new TreeMap<>();
         routes.forEach(route -> first.put(startOf(route), route));
         return new ClusterState(
-                nextStoreId, nextPeerIdAfter(nextPeerId, routes), stores, first, config, steps);
+                nextStoreId,
+                nextPeerIdAfter(nextPeerId, routes),
+                stores,
+                first,
+                config,
+                steps,
+                members);
     }
 
     /** Allocates a peer ID: the returned state's {@link #nextPeerId} minus one. */
     public ClusterState withPeerIdAllocated() {
-        return new ClusterState(nextStoreId, nextPeerId + 1, stores, regions, config, steps);
+        return new ClusterState(
+                nextStoreId, nextPeerId + 1, stores, regions, config, steps, members);
     }
 
     public ClusterState withConfig(ClusterConfig changed) {
-        return new ClusterState(nextStoreId, nextPeerId, stores, regions, changed, steps);
+        return new ClusterState(nextStoreId, nextPeerId, stores, regions, changed, steps, members);
     }
 
     /** Replaces all steps in flight. */
     public ClusterState withSteps(NavigableMap<Long, ScheduledStep> changed) {
-        return new ClusterState(nextStoreId, nextPeerId, stores, regions, config, changed);
+        return new ClusterState(nextStoreId, nextPeerId, stores, regions, config, changed, members);
+    }
+
+    public ClusterState withMembers(MemberList changed) {
+        return new ClusterState(nextStoreId, nextPeerId, stores, regions, config, steps, changed);
     }
 
     /**

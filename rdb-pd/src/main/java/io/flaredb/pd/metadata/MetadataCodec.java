@@ -4,6 +4,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.pd.ClusterConfig;
+import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.ScheduledStep;
 import io.flaredb.proto.pd.StoreStatus;
@@ -14,9 +15,12 @@ import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.UUID;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,23 +30,23 @@ import org.jspecify.annotations.Nullable;
  * key                        value
  * -------------------------  ---------------------------------------------------------------
  * "config"                   pdpb.ClusterConfig; if absent, replicas is derived from the regions
+ * "members"                  [u64 next member id][pdpb.GetClusterInfoResponse: members only]
  * "next-peer-id"             [u64 id]; if absent, derived from the peers of all regions
  * "next-store-id"            [u64 id]
  * "region/" [u64 region id]  pdpb.RegionRoute: region, leader and term only
- * "step/" [u64 region id]    pdpb.ScheduledStep; empty if the region has no step in flight
+ * "step/" [u64 region id]    pdpb.ScheduledStep: the region's step in flight
  * "store/" [u64 store id]    [16 bytes uuid][pdpb.StoreStatus: store, last heartbeat, stats,
- *                            replaced_by, incarnation, labels, lifecycle]; empty if the store
- *                            was removed
+ *                            replaced_by, incarnation, labels, lifecycle]
  * "tso-bound"                [u64 timestamp]: the high-water mark; all allocated timestamps
  *                            are below it
  * </pre>
  *
- * <p>The cluster ID is stored in the data directory's identity. The "bootstrap" entry that earlier
- * versions wrote is ignored.
+ * <p>Writing an empty value deletes the key. The cluster ID is stored in the data directory's
+ * identity. The "bootstrap" entry that earlier versions wrote is ignored.
  */
 public final class MetadataCodec {
-    public static final Bytes TSO_HIGH_WATER_MARK = Bytes.utf8("tso-bound");
-
+    private static final Bytes TSO_HIGH_WATER_MARK = Bytes.utf8("tso-bound");
+    private static final Bytes MEMBERS = Bytes.utf8("members");
     private static final Bytes LEGACY_BOOTSTRAP = Bytes.utf8("bootstrap");
     private static final Bytes CONFIG = Bytes.utf8("config");
     private static final Bytes NEXT_PEER_ID = Bytes.utf8("next-peer-id");
@@ -62,6 +66,21 @@ public final class MetadataCodec {
 
     public static RawEntry nextStoreId(long id) {
         return new RawEntry(NEXT_STORE_ID, u64(id));
+    }
+
+    public static RawEntry members(MemberList members) {
+        byte[] list =
+                GetClusterInfoResponse.newBuilder()
+                        .addAllMembers(members.members())
+                        .build()
+                        .toByteArray();
+        return new RawEntry(
+                MEMBERS,
+                Bytes.wrap(
+                        ByteBuffer.allocate(Long.BYTES + list.length)
+                                .putLong(members.nextId())
+                                .put(list)
+                                .array()));
     }
 
     public static RawEntry tsoHighWaterMark(long bound) {
@@ -107,12 +126,12 @@ public final class MetadataCodec {
         return new RawEntry(keyWithId(STORE, store.id()), Bytes.wrap(value));
     }
 
-    /** Returns the tombstone of a removed store: an entry with an empty value. */
+    /** Returns the entry that deletes a store. */
     public static RawEntry removedStore(long id) {
         return new RawEntry(keyWithId(STORE, id), Bytes.EMPTY);
     }
 
-    public static long readU64(Bytes key, Bytes value) {
+    private static long readU64(Bytes key, Bytes value) {
         if (value.size() != Long.BYTES) {
             throw malformed(key, null);
         }
@@ -124,37 +143,57 @@ public final class MetadataCodec {
      *
      * @throws IllegalStateException if an entry has an unknown key or a malformed value
      */
-    public static ClusterState load(StorageEngine engine) {
+    public static StateBuilder load(StorageEngine engine) {
         StateBuilder builder = new StateBuilder();
+        forEachPage(engine, page -> page.forEach(builder::add));
+        return builder;
+    }
+
+    /** Passes all stored entries to {@code action}, in pages of at most a few MiB. */
+    public static void forEachPage(StorageEngine engine, Consumer<List<RawEntry>> action) {
         KeyRange rest = KeyRange.ALL;
         for (; ; ) {
             ScanPage<RawEntry> page = engine.scan(rest, PAGE_ENTRIES, PAGE_BYTES);
-            for (RawEntry record : page.entries()) {
-                try {
-                    builder.add(record.key(), record.value());
-                } catch (InvalidProtocolBufferException e) {
-                    throw malformed(record.key(), e);
-                }
+            if (!page.entries().isEmpty()) {
+                action.accept(page.entries());
             }
             Bytes resumeKey = page.resumeKey();
             if (resumeKey == null) {
-                return builder.build();
+                return;
             }
             rest = new KeyRange(resumeKey, Bytes.EMPTY);
         }
     }
 
-    /** Accumulates the state during a scan. */
-    private static final class StateBuilder {
+    /**
+     * Accumulates entries from a scan or from the Raft log. A later entry overwrites or deletes an
+     * earlier one. Not thread-safe.
+     */
+    public static final class StateBuilder {
         private final NavigableMap<Long, StoreRecord> stores = new TreeMap<>(Long::compareUnsigned);
-        private final NavigableMap<Bytes, RegionRoute> regions = new TreeMap<>();
+        private final Map<Bytes, RegionRoute> routesByEntryKey = new TreeMap<>();
         private final NavigableMap<Long, ScheduledStep> steps =
                 new TreeMap<>(Long::compareUnsigned);
         private ClusterConfig config = ClusterConfig.getDefaultInstance();
         private long nextStoreId = 1;
         private long nextPeerId = 1;
+        private long tsoHighWaterMark;
+        private MemberList members = MemberList.EMPTY;
 
-        void add(Bytes key, Bytes value) throws InvalidProtocolBufferException {
+        /**
+         * Adds an entry.
+         *
+         * @throws IllegalStateException if it has an unknown key or a malformed value
+         */
+        public void add(RawEntry record) {
+            try {
+                add(record.key(), record.value());
+            } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
+                throw malformed(record.key(), e);
+            }
+        }
+
+        private void add(Bytes key, Bytes value) throws InvalidProtocolBufferException {
             if (key.equals(NEXT_STORE_ID)) {
                 nextStoreId = readU64(key, value);
             } else if (key.equals(NEXT_PEER_ID)) {
@@ -162,43 +201,66 @@ public final class MetadataCodec {
             } else if (key.equals(CONFIG)) {
                 config = ClusterConfig.parseFrom(value.unsafeArray());
             } else if (startsWith(key, STEP)) {
-                long regionId = ByteBuffer.wrap(key.unsafeArray()).getLong(STEP.size());
+                long regionId = idIn(key);
                 if (value.isEmpty()) {
                     steps.remove(regionId);
                 } else {
                     steps.put(regionId, ScheduledStep.parseFrom(value.unsafeArray()));
                 }
+            } else if (key.equals(TSO_HIGH_WATER_MARK)) {
+                tsoHighWaterMark = readU64(key, value);
+            } else if (key.equals(MEMBERS) && value.size() >= Long.BYTES) {
+                ByteBuffer in = ByteBuffer.wrap(value.unsafeArray());
+                long nextId = in.getLong();
+                members =
+                        new MemberList(
+                                nextId, GetClusterInfoResponse.parseFrom(in).getMembersList());
+            } else if (startsWith(key, REGION) && value.isEmpty()) {
+                routesByEntryKey.remove(key);
             } else if (startsWith(key, REGION)) {
-                RegionRoute route = RegionRoute.parseFrom(value.unsafeArray());
-                regions.put(ClusterState.startOf(route), route);
+                routesByEntryKey.put(key, RegionRoute.parseFrom(value.unsafeArray()));
+            } else if (startsWith(key, STORE) && value.isEmpty()) {
+                stores.remove(idIn(key));
             } else if (startsWith(key, STORE) && value.size() >= UuidBytes.LENGTH) {
                 StoreRecord store = readStore(value.unsafeArray());
                 stores.put(store.id(), store);
-            } else if (!(startsWith(key, STORE) && value.isEmpty()) // a removed store
-                    && !key.equals(TSO_HIGH_WATER_MARK) // read by the timestamp oracle
-                    && !key.equals(LEGACY_BOOTSTRAP)) {
+            } else if (!key.equals(LEGACY_BOOTSTRAP)) {
                 throw malformed(key, null);
             }
         }
 
-        ClusterState build() {
+        public long tsoHighWaterMark() {
+            return tsoHighWaterMark;
+        }
+
+        public MemberList members() {
+            return members;
+        }
+
+        /** Returns a copy of the state, which later entries do not change. */
+        public ClusterState build() {
+            NavigableMap<Bytes, RegionRoute> regions = new TreeMap<>();
+            for (RegionRoute route : routesByEntryKey.values()) {
+                regions.put(ClusterState.startOf(route), route);
+            }
             return new ClusterState(
                     nextStoreId,
                     ClusterState.nextPeerIdAfter(nextPeerId, regions.values()),
-                    stores,
+                    new TreeMap<>(stores),
                     regions,
                     config.getReplicas() == 0
                             ? config.toBuilder().setReplicas(usualReplicaCount()).build()
                             : config,
-                    steps);
+                    new TreeMap<>(steps),
+                    members);
         }
 
         /** Returns the median replica count, or 0 if there are no regions. */
         private int usualReplicaCount() {
-            return regions.values().stream()
+            return routesByEntryKey.values().stream()
                     .mapToInt(route -> route.getRegion().getPeersCount())
                     .sorted()
-                    .skip(regions.size() / 2)
+                    .skip(routesByEntryKey.size() / 2)
                     .findFirst()
                     .orElse(0);
         }
@@ -239,6 +301,10 @@ public final class MetadataCodec {
                         .put(prefix.unsafeArray())
                         .putLong(number)
                         .array());
+    }
+
+    private static long idIn(Bytes key) {
+        return ByteBuffer.wrap(key.unsafeArray()).getLong(key.size() - Long.BYTES);
     }
 
     private static Bytes u64(long number) {

@@ -1,5 +1,5 @@
 /**
- * The persistent state of the placement driver. {@code MetadataStore} serializes changes, persists
+ * The persistent state of the placement driver. {@code MetadataStore} serializes changes, commits
  * them, and then publishes an immutable {@code ClusterState} that any thread can read without
  * blocking.
  */

@@ -2,8 +2,10 @@ package io.flaredb.pd.server;
 
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
+import io.flaredb.proto.connect.PdRedirect;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import java.util.concurrent.CompletionException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -13,14 +15,20 @@ final class PdStatusMapper {
 
     private PdStatusMapper() {}
 
-    static StatusRuntimeException of(RuntimeException e) {
-        return status(e).asRuntimeException();
+    static StatusRuntimeException of(Throwable e) {
+        return switch (e) {
+            case CompletionException wrapper when wrapper.getCause() != null ->
+                    of(wrapper.getCause());
+            case PlacementDriverException.NotLeader follower ->
+                    PdRedirect.to(follower.leaderAddress(), String.valueOf(e.getMessage()));
+            default -> status(e).asRuntimeException();
+        };
     }
 
-    private static Status status(RuntimeException e) {
+    private static Status status(Throwable e) {
         return switch (e) {
             case PlacementDriverException rejected ->
-                    of(rejected).withDescription(e.getMessage()).withCause(e);
+                    statusOf(rejected).withDescription(e.getMessage()).withCause(e);
             case TimestampsUnavailableException unavailable ->
                     Status.UNAVAILABLE.withDescription(unavailable.getMessage()).withCause(e);
             case IllegalArgumentException invalid ->
@@ -33,7 +41,7 @@ final class PdStatusMapper {
         };
     }
 
-    private static Status of(PlacementDriverException rejected) {
+    private static Status statusOf(PlacementDriverException rejected) {
         return switch (rejected) {
             case PlacementDriverException.InvalidRequest invalid -> Status.INVALID_ARGUMENT;
             case PlacementDriverException.WrongCluster wrong -> Status.FAILED_PRECONDITION;
@@ -41,6 +49,7 @@ final class PdStatusMapper {
             case PlacementDriverException.StoreInUse used -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.AddressTaken taken -> Status.ALREADY_EXISTS;
             case PlacementDriverException.NotFound missing -> Status.NOT_FOUND;
+            case PlacementDriverException.NotLeader follower -> Status.UNAVAILABLE;
             case PlacementDriverException.Unavailable unavailable -> Status.UNAVAILABLE;
         };
     }

@@ -1,70 +1,82 @@
 package io.flaredb.pd.server;
 
 import io.flaredb.pd.PdOptions;
-import io.flaredb.pd.driver.PlacementDriver;
+import io.flaredb.pd.replication.PdNode;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.List;
 import java.util.function.Consumer;
 
-/** Serves a {@link PlacementDriver} over gRPC. Thread-safe. */
+/** Serves one member of the placement driver on its own port. Thread-safe. */
 public final class PlacementDriverServer implements AutoCloseable {
     private static final Duration GRACE = Duration.ofSeconds(5);
 
-    private final PlacementDriver driver;
-    private final PlacementDriverService service;
+    private final PdNode node;
+    private final PdServices services;
     private final RpcServer rpc;
 
-    private PlacementDriverServer(
-            PlacementDriver driver, PlacementDriverService service, RpcServer rpc) {
-        this.driver = driver;
-        this.service = service;
+    private PlacementDriverServer(PdNode node, PdServices services, RpcServer rpc) {
+        this.node = node;
+        this.services = services;
         this.rpc = rpc;
     }
 
+    /** Starts a server with the default {@link PdOptions}. */
+    public static PlacementDriverServer start(
+            HostAndPort address,
+            Path dataDir,
+            ServerEnvironment environment,
+            Consumer<Throwable> onFatal) {
+        return start(address, dataDir, PdOptions.defaults().withEnvironment(environment), onFatal);
+    }
+
     /**
-     * Opens the data directory and starts the server. It is ready for requests when this method
-     * returns.
+     * Opens the data directory and starts the server. Creates a cluster if the directory is missing
+     * or empty. The only member of a cluster is ready for requests when this method returns.
      *
      * @param address the listen address; port 0 selects a free port
-     * @param onFatal see {@link PlacementDriver#open}
+     * @param onFatal see {@link PdNode#open}
      * @throws io.flaredb.storage.StorageException if the data directory cannot be opened
      * @throws io.flaredb.rpc.CannotListenException if the address cannot be bound
      */
     public static PlacementDriverServer start(
-            HostAndPort address,
-            Path dataDir,
-            ServerEnvironment environment,
-            Consumer<Throwable> onFatal) {
-        return start(address, dataDir, PdOptions.defaults(), environment, onFatal);
+            HostAndPort address, Path dataDir, PdOptions options, Consumer<Throwable> onFatal) {
+        PdNode node = PdNode.open(dataDir, options, onFatal);
+        try {
+            if (!node.isInitialized()) {
+                node.createCluster();
+            }
+            return serve(address, node, options);
+        } catch (RuntimeException | Error e) {
+            node.close();
+            throw e;
+        }
     }
 
     /**
-     * Like {@link #start(HostAndPort, Path, ServerEnvironment, Consumer)}, with explicit options.
+     * Starts and serves an open node, which may be uninitialized. Closing the server closes the
+     * node. If this method throws, the caller must close the node.
+     *
+     * @throws io.flaredb.rpc.CannotListenException if the address cannot be bound
      */
-    public static PlacementDriverServer start(
-            HostAndPort address,
-            Path dataDir,
-            PdOptions options,
-            ServerEnvironment environment,
-            Consumer<Throwable> onFatal) {
-        PlacementDriver driver = PlacementDriver.open(dataDir, options, environment, onFatal);
-        PlacementDriverService service = new PlacementDriverService(driver);
+    public static PlacementDriverServer serve(HostAndPort address, PdNode node, PdOptions options) {
+        PdServices services = new PdServices(node);
+        RpcServer rpc =
+                RpcServer.start(
+                        address, options.environment(), services.all(), GRACE, new EventLoops());
+        PlacementDriverServer server = new PlacementDriverServer(node, services, rpc);
         try {
-            RpcServer rpc =
-                    RpcServer.start(
-                            address, environment, List.of(service), GRACE, new EventLoops());
-            rpc.becomeReady();
-            return new PlacementDriverServer(driver, service, rpc);
-        } catch (RuntimeException e) {
-            service.finish(GRACE);
-            driver.close();
+            node.serveRaftWith(rpc::add);
+            node.start(rpc.address().toString());
+        } catch (RuntimeException | Error e) {
+            server.close();
             throw e;
         }
+        rpc.becomeReady();
+        return server;
     }
 
     /** Returns the listen address with the port that was actually bound. */
@@ -72,25 +84,30 @@ public final class PlacementDriverServer implements AutoCloseable {
         return rpc.address();
     }
 
-    /** Returns the cluster ID, which is never 0. */
-    public long clusterId() {
-        return driver.clusterId();
+    public PdNode node() {
+        return node;
     }
 
-    /** Returns whether any store is registered. */
+    /** Returns the cluster ID, or 0 if the node is uninitialized. */
+    public long clusterId() {
+        return node.clusterId();
+    }
+
+    /** Returns whether this member knows of any registered store. */
     public boolean hasStores() {
-        return !driver.stores().isEmpty();
+        return !node.state().stores().isEmpty();
     }
 
     /**
-     * Stops accepting requests, closes the timestamp streams, waits a few seconds for in-flight
-     * requests, and closes the data directory. Idempotent.
+     * Transfers leadership, stops accepting requests, closes the timestamp streams, waits a few
+     * seconds for in-flight requests, and closes the data directory. Idempotent.
      */
     @Override
     public void close() {
+        node.resign();
         rpc.stopAccepting();
-        service.finish(GRACE);
+        services.finish(GRACE);
         rpc.close();
-        driver.close();
+        node.close();
     }
 }

@@ -6,6 +6,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.pd.driver.PlacementDriver;
+import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.AllocatePeerIdResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
@@ -41,11 +42,16 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
  * Implements the gRPC service of pdpb.proto: validates requests, calls the {@link PlacementDriver},
  * and maps its errors.
+ *
+ * <p>Every request except GetClusterInfo waits for a confirmation of the leadership. Otherwise a
+ * deposed leader could return stale results, or reject a store that registered with its successor.
  */
 final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverImplBase {
     private static final Status SHUTTING_DOWN =
@@ -62,13 +68,13 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     private static final int MAX_QUEUED_BYTES = 16 * 1024 * 1024;
 
     private final Semaphore queueBytes = new Semaphore(MAX_QUEUED_BYTES);
-    private final PlacementDriver driver;
+    private final PdNode node;
     private final MetadataWriteExecutor writes = new MetadataWriteExecutor();
     private final Set<TsoStream> streams = ConcurrentHashMap.newKeySet();
     private volatile boolean shuttingDown;
 
-    PlacementDriverService(PlacementDriver driver) {
-        this.driver = driver;
+    PlacementDriverService(PdNode node) {
+        this.node = node;
     }
 
     /** Closes the timestamp streams and waits up to {@code timeout} for queued metadata writes. */
@@ -81,28 +87,21 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     @Override
     public void getClusterInfo(
             GetClusterInfoRequest request, StreamObserver<GetClusterInfoResponse> observer) {
-        respond(
-                observer,
-                () ->
-                        GetClusterInfoResponse.newBuilder()
-                                .setClusterId(driver.clusterId())
-                                .setBootstrapped(driver.isBootstrapped())
-                                .build());
+        complete(observer, node::info);
     }
 
     @Override
     public void getTso(GetTsoRequest request, StreamObserver<GetTsoResponse> observer) {
-        respond(
-                observer,
-                () -> TsoStream.allocate(driver.clusterId(), driver::allocateTimestamps, request));
+        respond(observer, driver -> allocate(driver, request.getCount()));
     }
 
     @Override
     public StreamObserver<GetTsoRequest> streamTso(StreamObserver<GetTsoResponse> responses) {
         TsoStream stream =
                 new TsoStream(
-                        driver.clusterId(),
-                        driver::allocateTimestamps,
+                        () ->
+                                node.confirmLeadership()
+                                        .thenApply(driver -> count -> allocate(driver, count)),
                         (ServerCallStreamObserver<GetTsoResponse>) responses,
                         streams::remove);
         streams.add(stream);
@@ -118,7 +117,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
         submitWrite(
                 request,
                 observer,
-                () -> {
+                driver -> {
                     if (request.getAddress().isEmpty()) {
                         throw new IllegalArgumentException(
                                 "address is empty; a store must register its host:port");
@@ -129,26 +128,24 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
 
     @Override
     public void bootstrap(BootstrapRequest request, StreamObserver<BootstrapResponse> observer) {
-        submitWrite(request, observer, () -> driver.bootstrap(request));
+        submitWrite(request, observer, driver -> driver.bootstrap(request));
     }
 
     @Override
     public void storeHeartbeat(
             StoreHeartbeatRequest request, StreamObserver<StoreHeartbeatResponse> observer) {
-        try {
-            driver.markStoreUp(
-                    request); // Not queued, so a stalled disk does not make stores appear down.
-        } catch (RuntimeException e) {
-            observer.onError(PdStatusMapper.of(e));
-            return;
-        }
-        submitWrite(request, observer, () -> driver.storeHeartbeat(request));
+        submitWrite(
+                request,
+                observer,
+                // Not queued, so a stalled disk does not make stores appear down.
+                driver -> driver.markStoreUp(request),
+                driver -> driver.storeHeartbeat(request));
     }
 
     @Override
     public void regionHeartbeat(
             RegionHeartbeatRequest request, StreamObserver<RegionHeartbeatResponse> observer) {
-        submitWrite(request, observer, () -> driver.regionHeartbeat(request));
+        submitWrite(request, observer, driver -> driver.regionHeartbeat(request));
     }
 
     @Override
@@ -157,7 +154,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
         submitWrite(
                 request,
                 observer,
-                () -> {
+                driver -> {
                     driver.requireCluster(request.getClusterId());
                     return AllocatePeerIdResponse.newBuilder()
                             .setPeerId(driver.allocatePeerId())
@@ -169,7 +166,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     public void getRegion(GetRegionRequest request, StreamObserver<GetRegionResponse> observer) {
         respond(
                 observer,
-                () -> {
+                driver -> {
                     driver.requireCluster(request.getClusterId());
                     GetRegionResponse.Builder response =
                             GetRegionResponse.newBuilder().setClusterId(driver.clusterId());
@@ -183,7 +180,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
             ScanRegionsRequest request, StreamObserver<ScanRegionsResponse> observer) {
         respond(
                 observer,
-                () -> {
+                driver -> {
                     driver.requireCluster(request.getClusterId());
                     KeyRange range =
                             new KeyRange(
@@ -209,7 +206,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     public void getStore(GetStoreRequest request, StreamObserver<GetStoreResponse> observer) {
         respond(
                 observer,
-                () -> {
+                driver -> {
                     driver.requireCluster(request.getClusterId());
                     return GetStoreResponse.newBuilder()
                             .setStore(driver.store(request.getStoreId()))
@@ -223,7 +220,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
         submitWrite(
                 request,
                 observer,
-                () -> {
+                driver -> {
                     driver.requireCluster(request.getClusterId());
                     driver.removeStore(request.getStoreId());
                     return RemoveStoreResponse.getDefaultInstance();
@@ -234,7 +231,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     public void listStores(ListStoresRequest request, StreamObserver<ListStoresResponse> observer) {
         respond(
                 observer,
-                () -> {
+                driver -> {
                     driver.requireCluster(request.getClusterId());
                     List<StoreStatus> stores =
                             driver.stores(request.getStartStoreId(), MAX_PAGE_STORES + 1);
@@ -248,6 +245,19 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                                             : 0)
                             .build();
                 });
+    }
+
+    private static GetTsoResponse allocate(PlacementDriver driver, int count) {
+        if (count < 0) { // a uint32 above Integer.MAX_VALUE
+            throw new IllegalArgumentException(
+                    "count is %s; it must be between 1 and 262144"
+                            .formatted(Integer.toUnsignedString(count)));
+        }
+        return GetTsoResponse.newBuilder()
+                .setFirst(driver.allocateTimestamps(count))
+                .setCount(count)
+                .setClusterId(driver.clusterId())
+                .build();
     }
 
     /**
@@ -277,8 +287,17 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
         return items.subList(0, count);
     }
 
+    /** Runs {@code work} on the write thread of the confirmed leader. */
     private <T> void submitWrite(
-            MessageLite request, StreamObserver<T> observer, Supplier<T> work) {
+            MessageLite request, StreamObserver<T> observer, Function<PlacementDriver, T> work) {
+        submitWrite(request, observer, _ -> {}, work);
+    }
+
+    private <T> void submitWrite(
+            MessageLite request,
+            StreamObserver<T> observer,
+            Consumer<PlacementDriver> beforeQueueing,
+            Function<PlacementDriver, T> work) {
         int bytes = request.getSerializedSize();
         if (bytes > MAX_WRITE_BYTES) {
             observer.onError(
@@ -296,23 +315,47 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                             .asRuntimeException());
             return;
         }
-        ServerCallStreamObserver<T> call = (ServerCallStreamObserver<T>) observer;
-        // Without a cancel handler, responding to a cancelled call throws.
-        call.setOnCancelHandler(() -> {});
-        try {
-            writes.add(() -> {
-                queueBytes.release(bytes);
-                if (!call.isCancelled()) {
-                    respond(observer, work);
-                }
-            });
-        } catch (RuntimeException e) {
-            queueBytes.release(bytes);
-            observer.onError(PdStatusMapper.of(e));
-        }
+        ServerCallStreamObserver<T> call = cancellable(observer);
+        var _ =
+                node.confirmLeadership()
+                        .thenAccept(driver -> {
+                            beforeQueueing.accept(driver);
+                            writes.add(() -> {
+                                queueBytes.release(bytes);
+                                if (!call.isCancelled()) {
+                                    complete(observer, () -> work.apply(driver));
+                                }
+                            });
+                        })
+                        .exceptionally(failure -> {
+                            queueBytes.release(bytes);
+                            observer.onError(PdStatusMapper.of(failure));
+                            return null;
+                        });
     }
 
-    private static <T> void respond(StreamObserver<T> observer, Supplier<T> work) {
+    /** Runs {@code work}, which must not block, on the confirmed leader. */
+    private <T> void respond(StreamObserver<T> observer, Function<PlacementDriver, T> work) {
+        ServerCallStreamObserver<T> call = cancellable(observer);
+        var _ =
+                node.confirmLeadership()
+                        .whenComplete((driver, failure) -> {
+                            if (failure != null) {
+                                call.onError(PdStatusMapper.of(failure));
+                            } else {
+                                complete(call, () -> work.apply(driver));
+                            }
+                        });
+    }
+
+    /** Sets a cancel handler. Without one, responding to a cancelled call throws. */
+    private static <T> ServerCallStreamObserver<T> cancellable(StreamObserver<T> observer) {
+        ServerCallStreamObserver<T> call = (ServerCallStreamObserver<T>) observer;
+        call.setOnCancelHandler(() -> {});
+        return call;
+    }
+
+    private static <T> void complete(StreamObserver<T> observer, Supplier<T> work) {
         T response;
         try {
             response = work.get();

@@ -5,36 +5,46 @@ import io.flaredb.proto.pd.GetTsoResponse;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
+import java.util.ArrayDeque;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
-import java.util.function.IntToLongFunction;
+import java.util.function.Supplier;
 
 /**
- * Handles one client's stream of timestamp requests, responding to each immediately and in order.
+ * Handles one client's stream of timestamp requests. Each request waits for a confirmation of the
+ * leadership, and the responses are sent in request order.
  *
- * <p>The stream applies backpressure: it reads requests only as fast as the client reads responses,
- * and buffers at most {@value #IN_FLIGHT} responses beyond the transport's limit. An error closes
- * the stream.
+ * <p>The stream applies backpressure: it reads requests only as fast as the client reads responses.
+ * It holds at most {@value #IN_FLIGHT} requests and responses beyond the transport's limit. An
+ * error closes the stream.
  *
- * <p>The event loop delivers requests, but {@link #end} is called from another thread, so all
- * access to the response stream is synchronized.
+ * <p>Requests, confirmations and {@link #end} arrive on different threads, so all access to the
+ * response stream is synchronized.
  */
 final class TsoStream implements StreamObserver<GetTsoRequest> {
     private static final int IN_FLIGHT = 32;
 
-    private final long clusterId;
-    private final IntToLongFunction oracle;
+    /** Allocates timestamps on a leader whose leadership has been confirmed. */
+    interface Allocator {
+        GetTsoResponse allocate(int count);
+    }
+
+    private record Pending(int count, CompletableFuture<Allocator> confirmed) {}
+
+    private final Supplier<CompletableFuture<Allocator>> confirmLeadership;
+    private final Queue<Pending> pending = new ArrayDeque<>();
     private final ServerCallStreamObserver<GetTsoResponse> responses;
     private final Consumer<TsoStream> onEnd;
     private int withheldCredits; // flow-control credits to grant when the transport is ready again
+    private boolean halfClosed; // the client has sent its last request
     private boolean ended;
 
     TsoStream(
-            long clusterId,
-            IntToLongFunction oracle,
+            Supplier<CompletableFuture<Allocator>> confirmLeadership,
             ServerCallStreamObserver<GetTsoResponse> responses,
             Consumer<TsoStream> onEnd) {
-        this.clusterId = clusterId;
-        this.oracle = oracle;
+        this.confirmLeadership = confirmLeadership;
         this.responses = responses;
         this.onEnd = onEnd;
         responses.disableAutoRequest();
@@ -46,21 +56,37 @@ final class TsoStream implements StreamObserver<GetTsoRequest> {
     }
 
     @Override
-    public synchronized void onNext(GetTsoRequest request) {
-        if (ended) {
-            return;
+    public void onNext(GetTsoRequest request) {
+        // Called without the monitor, because it may complete the requests of other streams.
+        CompletableFuture<Allocator> confirmed = confirmLeadership.get();
+        synchronized (this) {
+            if (ended) {
+                return;
+            }
+            pending.add(new Pending(request.getCount(), confirmed));
         }
-        try {
-            responses.onNext(allocate(clusterId, oracle, request));
-        } catch (RuntimeException e) {
+        var _ = confirmed.whenComplete((_, _) -> respondToConfirmed());
+    }
+
+    private synchronized void respondToConfirmed() {
+        while (!ended && !pending.isEmpty() && pending.element().confirmed().isDone()) {
+            Pending request = pending.remove();
+            try {
+                responses.onNext(request.confirmed().join().allocate(request.count()));
+            } catch (RuntimeException e) {
+                finish();
+                responses.onError(PdStatusMapper.of(e));
+                return;
+            }
+            if (responses.isReady()) {
+                responses.request(1);
+            } else {
+                withheldCredits++;
+            }
+        }
+        if (!ended && halfClosed && pending.isEmpty()) {
             finish();
-            responses.onError(PdStatusMapper.of(e));
-            return;
-        }
-        if (responses.isReady()) {
-            responses.request(1);
-        } else {
-            withheldCredits++;
+            responses.onCompleted();
         }
     }
 
@@ -71,35 +97,16 @@ final class TsoStream implements StreamObserver<GetTsoRequest> {
 
     @Override
     public synchronized void onCompleted() {
-        if (!ended) {
-            finish();
-            responses.onCompleted();
-        }
+        halfClosed = true;
+        respondToConfirmed();
     }
 
-    /**
-     * Closes the stream from the server side. Requests that were already received have been served.
-     */
+    /** Closes the stream from the server side. Requests without a response have had no effect. */
     synchronized void end(Status status) {
         if (!ended) {
             finish();
             responses.onError(status.asRuntimeException());
         }
-    }
-
-    static GetTsoResponse allocate(
-            long clusterId, IntToLongFunction oracle, GetTsoRequest request) {
-        int count = request.getCount();
-        if (count < 0) { // a uint32 above Integer.MAX_VALUE
-            throw new IllegalArgumentException(
-                    "count is %s; it must be between 1 and 262144"
-                            .formatted(Integer.toUnsignedString(count)));
-        }
-        return GetTsoResponse.newBuilder()
-                .setFirst(oracle.applyAsLong(count))
-                .setCount(count)
-                .setClusterId(clusterId)
-                .build();
     }
 
     private synchronized void grantWithheldCredits() {
@@ -116,6 +123,7 @@ final class TsoStream implements StreamObserver<GetTsoRequest> {
 
     private void finish() {
         ended = true;
+        pending.clear();
         onEnd.accept(this);
     }
 }

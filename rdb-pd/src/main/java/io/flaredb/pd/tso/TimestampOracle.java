@@ -143,14 +143,14 @@ public final class TimestampOracle implements AutoCloseable {
     /**
      * Stops allocation, waits for the background thread, and lowers the persisted mark to the next
      * unallocated timestamp, so that a clean restart does not move timestamps ahead of the clock.
-     * Blocks while the disk is stalled. An interrupt ends the wait early and leaves the interrupt
-     * flag set. Idempotent.
+     * The store may reject the lower mark. Blocks while the disk is stalled. An interrupt ends the
+     * wait early and leaves the interrupt flag set. Idempotent.
      */
     @Override
     public void close() {
         closed = true;
-        // This also fails the compare-and-set of a concurrent caller. Once another process owns the
-        // data directory, a timestamp from this one could be lower than that process's timestamps.
+        // This also fails the compare-and-set of a concurrent caller. Its timestamp could
+        // otherwise be above the lowered mark, where the next oracle starts.
         long firstFree = next.getAndSet(END);
         LockSupport.unpark(extender);
         try {
@@ -168,7 +168,7 @@ public final class TimestampOracle implements AutoCloseable {
         try {
             store.persist(firstFree);
         } catch (RuntimeException e) {
-            LOG.info("cannot lower the timestamp high-water mark at shutdown: {}", e.getMessage());
+            LOG.debug("the timestamp high-water mark was not lowered: {}", e.getMessage());
         }
     }
 
@@ -263,7 +263,7 @@ public final class TimestampOracle implements AutoCloseable {
                     "cannot allocate timestamps: the timestamp space is exhausted", null);
         }
         Throwable cause = failure;
-        String reason = cause == null ? "the disk write has not completed" : cause.getMessage();
+        String reason = cause == null ? "the write has not completed" : cause.getMessage();
         return new TimestampsUnavailableException(
                 "cannot allocate timestamps: the new high-water mark is not durable: " + reason,
                 cause);

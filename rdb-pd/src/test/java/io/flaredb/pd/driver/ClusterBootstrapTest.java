@@ -13,6 +13,8 @@ import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.pd.replication.PdNode;
+import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
@@ -47,6 +49,7 @@ class ClusterBootstrapTest {
     @TempDir Path directory;
 
     private final AtomicLong nanos = new AtomicLong();
+    private PdNode node;
     private PlacementDriver driver;
 
     @BeforeEach
@@ -59,16 +62,16 @@ class ClusterBootstrapTest {
 
     @AfterEach
     void close() {
-        driver.close();
+        node.close();
     }
 
     private void open() {
-        driver =
-                PlacementDriver.open(
+        node =
+                SingleMember.open(
                         directory.resolve("pd"),
                         ServerEnvironment.DEFAULT.withClock(
-                                new TimeSource(System::currentTimeMillis, nanos::get)),
-                        failure -> {});
+                                new TimeSource(System::currentTimeMillis, nanos::get)));
+        driver = node.leader();
     }
 
     private BootstrapResponse requestBootstrap(long storeId, int replicas, String... splitKeys) {
@@ -133,7 +136,7 @@ class ClusterBootstrapTest {
     @Test
     void ignoresRequestedLayoutAfterBootstrap() {
         requestBootstrap(1, 1, "m");
-        driver.close();
+        node.close();
         open();
         assertThat(requestBootstrap(2, 3, "x").getBootstrapped()).isTrue();
         assertThat(requestBootstrap(2, 3, "x").getRegionsList()).isEmpty();
@@ -190,7 +193,7 @@ class ClusterBootstrapTest {
     @Test
     void discardsWaitingStoresOnRestart() {
         requestBootstrap(1, 2);
-        driver.close();
+        node.close();
         open();
         assertThat(requestBootstrap(2, 2).getMissingStores()).isEqualTo(1);
         assertThat(requestBootstrap(1, 2).getBootstrapped()).isTrue();
@@ -252,8 +255,8 @@ class ClusterBootstrapTest {
             put(engine, MetadataCodec.region(route));
             engine.put(Bytes.utf8("bootstrap"), Bytes.wrap(legacyBootstrap(route.getRegion())));
         }
-        try (PlacementDriver reopened =
-                PlacementDriver.open(old, ServerEnvironment.DEFAULT, failure -> {})) {
+        try (PdNode upgraded = SingleMember.open(old, ServerEnvironment.DEFAULT)) {
+            PlacementDriver reopened = upgraded.leader();
             assertThat(reopened.isBootstrapped()).isTrue();
             assertThat(reopened.bootstrap(bootstrap(77, 1, 1)).getRegionsList())
                     .containsExactly(region(1, "", "", 1));

@@ -14,6 +14,8 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.pd.replication.PdNode;
+import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.pd.tso.TimestampOracle;
 import io.flaredb.pd.tso.TimestampRateLimiter;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
@@ -44,17 +46,18 @@ class ForgedRequestTest {
     @TempDir Path directory;
 
     private final AtomicLong nanos = new AtomicLong();
+    private PdNode node;
     private PlacementDriver driver;
     private long cluster;
 
     @BeforeEach
     void bootstrapOneStore() {
-        driver =
-                PlacementDriver.open(
+        node =
+                SingleMember.open(
                         directory,
                         ServerEnvironment.DEFAULT.withClock(
-                                new TimeSource(System::currentTimeMillis, nanos::get)),
-                        failure -> {});
+                                new TimeSource(System::currentTimeMillis, nanos::get)));
+        driver = node.leader();
         cluster = driver.clusterId();
         driver.registerStore(
                 register(new UUID(1, 1), "a:1").toBuilder().setIncarnation(SECRET).build());
@@ -63,7 +66,7 @@ class ForgedRequestTest {
 
     @AfterEach
     void close() {
-        driver.close();
+        node.close();
     }
 
     private RegionHeartbeatRequest fromLeader(Region region, long term) {

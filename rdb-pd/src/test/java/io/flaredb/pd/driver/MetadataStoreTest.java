@@ -10,12 +10,13 @@ import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
-import io.flaredb.storage.DataCorruptionException;
-import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.pd.replication.PdNode;
+import io.flaredb.pd.testing.SingleMember;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TimeSource;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -29,20 +30,24 @@ import org.junit.jupiter.api.io.TempDir;
 class MetadataStoreTest {
     private static final StoreRecord STORE = new StoreRecord(1, new UUID(1, 1), "a:1", 5);
 
+    private static final long FAR_FUTURE = 1L << 62;
+
     @TempDir Path directory;
 
-    private final List<Throwable> fatal = new CopyOnWriteArrayList<>();
-
-    private StorageEngine engine;
+    private PdNode node;
 
     @BeforeEach
     void open() {
-        engine = StorageEngine.open(directory, PlacementDriver.STORAGE);
+        node =
+                SingleMember.open(
+                        directory,
+                        ServerEnvironment.DEFAULT.withClock(
+                                new TimeSource(() -> 1, System::nanoTime)));
     }
 
     @AfterEach
     void close() {
-        engine.close();
+        node.close();
     }
 
     private static Change addStore(ClusterState state) {
@@ -51,18 +56,19 @@ class MetadataStoreTest {
 
     @Test
     void publishesAChangeOnceItIsDurable() {
-        MetadataStore state = new MetadataStore(engine, fatal::add);
+        MetadataStore state = node.leaderTerm().metadata();
         ClusterState before = state.current();
         state.change(MetadataStoreTest::addStore);
         assertThat(state.current().stores()).containsEntry(1L, STORE);
         assertThat(before.stores()).isEmpty();
-        assertThat(new MetadataStore(engine, fatal::add).current().stores())
-                .containsEntry(1L, STORE);
+        close();
+        open();
+        assertThat(node.leaderTerm().metadata().current().stores()).containsEntry(1L, STORE);
     }
 
     @Test
     void rejectedChangeKeepsStateAndReleasesLock() {
-        MetadataStore state = new MetadataStore(engine, fatal::add);
+        MetadataStore state = node.leaderTerm().metadata();
         assertThatThrownBy(() ->
                         state.change(current -> {
                             throw new PlacementDriverException.NotFound("no");
@@ -74,22 +80,21 @@ class MetadataStoreTest {
     }
 
     @Test
-    void reportsCorruptionAsFatal() {
-        MetadataStore state = new MetadataStore(engine, fatal::add);
-        DataCorruptionException corruption =
-                new DataCorruptionException("thrown by this test", null);
+    void rejectsOversizedRecordAndKeepsLeading() {
+        MetadataStore state = node.leaderTerm().metadata();
+        StoreRecord huge = new StoreRecord(1, new UUID(1, 1), "a".repeat(17 << 20), 5);
         assertThatThrownBy(() ->
-                        state.change(current -> {
-                            throw corruption;
-                        }))
-                .isInstanceOf(PlacementDriverException.Unavailable.class)
-                .hasCause(corruption);
-        assertThat(fatal).containsExactly(corruption);
+                        state.change(current ->
+                                new Change(
+                                        current.withStore(huge),
+                                        List.of(MetadataCodec.store(huge)))))
+                .isInstanceOf(PlacementDriverException.InvalidRequest.class);
+        assertThat(state.change(MetadataStoreTest::addStore).stores()).containsEntry(1L, STORE);
     }
 
     @Test
     void writerDoesNotBlockReadersOrStarveHighWaterMark() throws Exception {
-        MetadataStore state = new MetadataStore(engine, fatal::add);
+        MetadataStore state = node.leaderTerm().metadata();
         CountDownLatch deciding = new CountDownLatch(1);
         CountDownLatch go = new CountDownLatch(1);
         try (ExecutorService threads = Executors.newCachedThreadPool()) {
@@ -102,13 +107,12 @@ class MetadataStoreTest {
                             }));
             assertThat(deciding.await(10, TimeUnit.SECONDS)).isTrue();
             assertThat(state.current().stores()).isEmpty();
-            Future<?> bound = threads.submit(() -> state.persist(77));
+            state.persist(FAR_FUTURE);
             go.countDown();
             change.get(10, TimeUnit.SECONDS);
-            bound.get(10, TimeUnit.SECONDS);
         }
         await().until(() -> state.current().stores().size() == 1);
-        assertThat(state.load()).isEqualTo(77);
+        assertThat(state.load()).isEqualTo(FAR_FUTURE);
     }
 
     private static void awaitUninterruptibly(CountDownLatch latch) {

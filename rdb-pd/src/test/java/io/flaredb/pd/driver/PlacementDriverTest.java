@@ -9,6 +9,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.replication.PdNode;
+import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.rpc.ServerEnvironment;
@@ -39,25 +41,26 @@ class PlacementDriverTest {
 
     private final AtomicLong millis = new AtomicLong(NOW);
     private final AtomicLong nanos = new AtomicLong(Long.MAX_VALUE - 1); // about to wrap
+    private PdNode node;
     private PlacementDriver driver;
 
     @BeforeEach
     void open() {
-        driver =
-                PlacementDriver.open(
+        node =
+                SingleMember.open(
                         directory.resolve("pd"),
                         ServerEnvironment.DEFAULT.withClock(
-                                new TimeSource(millis::get, nanos::get)),
-                        failure -> {});
+                                new TimeSource(millis::get, nanos::get)));
+        driver = node.leader();
     }
 
     @AfterEach
     void close() {
-        driver.close();
+        node.close();
     }
 
     private void reopen() {
-        driver.close();
+        node.close();
         open();
     }
 
@@ -67,9 +70,8 @@ class PlacementDriverTest {
         assertThat(id).isPositive();
         reopen();
         assertThat(driver.clusterId()).isEqualTo(id);
-        try (PlacementDriver other =
-                PlacementDriver.open(
-                        directory.resolve("other"), ServerEnvironment.DEFAULT, failure -> {})) {
+        try (PdNode other =
+                SingleMember.open(directory.resolve("other"), ServerEnvironment.DEFAULT)) {
             assertThat(other.clusterId()).isNotEqualTo(id);
         }
     }
@@ -308,9 +310,8 @@ class PlacementDriverTest {
 
     @Test
     void rejectsDataDirectoryInUse() {
-        assertThatThrownBy(() ->
-                        PlacementDriver.open(
-                                directory.resolve("pd"), ServerEnvironment.DEFAULT, failure -> {}))
+        assertThatThrownBy(
+                        () -> SingleMember.open(directory.resolve("pd"), ServerEnvironment.DEFAULT))
                 .isInstanceOf(DataDirectoryInUseException.class);
     }
 
@@ -320,15 +321,14 @@ class PlacementDriverTest {
         try (StorageEngine engine = StorageEngine.open(store, StorageOptions.defaults())) {
             engine.writeIdentity(new StoreIdentity(ProcessRole.STORE, A, 0, 0));
         }
-        assertThatThrownBy(
-                        () -> PlacementDriver.open(store, ServerEnvironment.DEFAULT, failure -> {}))
+        assertThatThrownBy(() -> SingleMember.open(store, ServerEnvironment.DEFAULT))
                 .isInstanceOf(DataDirectoryUnusableException.class)
                 .hasMessageContaining("belongs to a store, not to a placement driver");
     }
 
     @Test
     void rejectsMalformedMetadataAndReleasesDataDirectory() {
-        driver.close();
+        node.close();
         try (StorageEngine engine =
                 StorageEngine.open(directory.resolve("pd"), StorageOptions.defaults())) {
             engine.put(Bytes.utf8("tso-bound"), Bytes.utf8("soon"));

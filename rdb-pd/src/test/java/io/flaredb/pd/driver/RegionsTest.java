@@ -10,6 +10,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.replication.PdNode;
+import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
@@ -33,6 +35,7 @@ class RegionsTest {
 
     @TempDir Path directory;
 
+    private PdNode node;
     private PlacementDriver driver;
 
     @BeforeEach
@@ -44,11 +47,12 @@ class RegionsTest {
 
     @AfterEach
     void close() {
-        driver.close();
+        node.close();
     }
 
     private void open() {
-        driver = PlacementDriver.open(directory, ServerEnvironment.DEFAULT, failure -> {});
+        node = SingleMember.open(directory, ServerEnvironment.DEFAULT);
+        driver = node.leader();
     }
 
     private void splitAt(String... keys) {
@@ -123,7 +127,7 @@ class RegionsTest {
         assertThat(route("a").getApproximateSizeBytes()).isEqualTo(5_000);
         sendHeartbeat(LEFT, 3, 60);
         assertThat(route("a").getAppliedIndex()).isEqualTo(60);
-        driver.close();
+        node.close();
         open();
         assertThat(route("a").getLeader()).isEqualTo(LEFT.getPeers(0));
         assertThat(route("a").getTerm()).isEqualTo(3);
@@ -155,7 +159,7 @@ class RegionsTest {
         assertThat(route("a").getStoresCount()).isEqualTo(2);
         sendHeartbeat(LEFT, 0, 99);
         assertThat(route("a").getRegion()).isEqualTo(moved);
-        driver.close();
+        node.close();
         open();
         assertThat(route("a").getRegion()).isEqualTo(moved);
     }
@@ -195,7 +199,7 @@ class RegionsTest {
     void neverReusesAllocatedOrReportedPeerId() {
         splitAt("m");
         assertThat(driver.allocatePeerId()).isEqualTo(3);
-        driver.close();
+        node.close();
         open();
         assertThat(driver.allocatePeerId()).isEqualTo(4);
         sendHeartbeat(moved(), 0, 1);
@@ -207,7 +211,7 @@ class RegionsTest {
                         .build(),
                 0,
                 2);
-        driver.close();
+        node.close();
         open();
         assertThat(driver.allocatePeerId()).isEqualTo(10);
     }

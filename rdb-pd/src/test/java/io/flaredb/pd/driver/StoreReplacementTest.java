@@ -8,6 +8,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.replication.PdNode;
+import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
@@ -36,6 +38,7 @@ class StoreReplacementTest {
 
     private final AtomicLong millis = new AtomicLong(NOW);
     private final AtomicLong nanos = new AtomicLong(Long.MAX_VALUE - 1); // about to wrap
+    private PdNode node;
     private PlacementDriver driver;
     private Region region;
 
@@ -51,16 +54,16 @@ class StoreReplacementTest {
 
     @AfterEach
     void close() {
-        driver.close();
+        node.close();
     }
 
     private void open() {
-        driver =
-                PlacementDriver.open(
+        node =
+                SingleMember.open(
                         directory,
                         ServerEnvironment.DEFAULT.withClock(
-                                new TimeSource(millis::get, nanos::get)),
-                        failure -> {});
+                                new TimeSource(millis::get, nanos::get)));
+        driver = node.leader();
     }
 
     private long registerNew(long number, String address) {
@@ -141,7 +144,7 @@ class StoreReplacementTest {
         assertThatThrownBy(() -> driver.markStoreUp(heartbeat(driver.clusterId(), 5)))
                 .isInstanceOf(PlacementDriverException.AddressTaken.class)
                 .hasMessage("store 5 was removed; its data directory cannot be used again");
-        driver.close();
+        node.close();
         open();
 
         assertThat(driver.stores()).hasSize(3);
@@ -170,7 +173,7 @@ class StoreReplacementTest {
     @Test
     void storeIsNotDownImmediatelyAfterPdRestart() {
         nanos.addAndGet(ELEVEN_SECONDS);
-        driver.close();
+        node.close();
         open();
         assertThat(driver.store(3).getState()).isEqualTo(StoreState.STORE_STATE_DISCONNECTED);
         assertThatThrownBy(() -> registerNew(4, "127.0.0.1:3"))
@@ -193,7 +196,7 @@ class StoreReplacementTest {
     void newStoreDurablyReplacesDownStoreAtSameAddress() {
         advanceWithHeartbeatsFrom(1, 2);
         assertThat(registerNew(4, "127.0.0.1:3")).isEqualTo(4);
-        driver.close();
+        node.close();
         open();
         assertThat(addressOf(4)).isEqualTo("127.0.0.1:3");
         assertThat(addressOf(3)).isEmpty();

@@ -9,7 +9,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.flaredb.pd.driver.PlacementDriver;
+import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetRegionRequest;
@@ -375,7 +375,7 @@ class PlacementDriverServerTest {
                                 server.address(), other, ServerEnvironment.DEFAULT, failure -> {}))
                 .isInstanceOf(CannotListenException.class)
                 .hasMessage("cannot listen on %s: the address is already in use", server.address());
-        PlacementDriver.open(other, ServerEnvironment.DEFAULT, failure -> {}).close();
+        SingleMember.open(other, ServerEnvironment.DEFAULT).close();
     }
 
     @Test

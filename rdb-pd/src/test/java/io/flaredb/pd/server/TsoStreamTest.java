@@ -2,12 +2,16 @@ package io.flaredb.pd.server;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.proto.connect.PdRedirect;
 import io.flaredb.proto.pd.GetTsoRequest;
 import io.flaredb.proto.pd.GetTsoResponse;
 import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
 import io.grpc.stub.ServerCallStreamObserver;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
@@ -15,15 +19,17 @@ class TsoStreamTest {
     private final FakeCall call = new FakeCall();
     private final List<TsoStream> endedStreams = new ArrayList<>();
     private long next = 100;
-    private final TsoStream stream =
-            new TsoStream(
-                    7,
-                    count -> {
-                        next += count;
-                        return next - count;
-                    },
-                    call,
-                    endedStreams::add);
+    private final TsoStream.Allocator allocator =
+            count -> {
+                if (count < 1) {
+                    throw new IllegalArgumentException("count is " + count);
+                }
+                next += count;
+                return timestamps(next - count, count);
+            };
+    private CompletableFuture<TsoStream.Allocator> confirmation =
+            CompletableFuture.completedFuture(allocator);
+    private final TsoStream stream = new TsoStream(() -> confirmation, call, endedStreams::add);
 
     private static GetTsoResponse timestamps(long first, int count) {
         return GetTsoResponse.newBuilder().setFirst(first).setCount(count).setClusterId(7).build();
@@ -58,12 +64,42 @@ class TsoStreamTest {
     }
 
     @Test
+    void respondsInOrderAfterConfirmationAndThenCompletes() {
+        CompletableFuture<TsoStream.Allocator> first = new CompletableFuture<>();
+        confirmation = first;
+        send(5);
+        confirmation = CompletableFuture.completedFuture(allocator);
+        send(1);
+        stream.onCompleted();
+        assertThat(call.responses).isEmpty();
+        assertThat(call.requested).isEqualTo(32);
+        assertThat(call.completed).isFalse();
+
+        first.complete(allocator);
+
+        assertThat(call.responses).containsExactly(timestamps(100, 5), timestamps(105, 1));
+        assertThat(call.completed).isTrue();
+    }
+
+    @Test
+    void redirectsWhenConfirmationFails() {
+        confirmation = new CompletableFuture<>();
+        send(1);
+        confirmation.completeExceptionally(new PlacementDriverException.NotLeader("a:1", "no"));
+
+        assertThat(call.responses).isEmpty();
+        assertThat(call.error)
+                .isInstanceOfSatisfying(
+                        StatusRuntimeException.class,
+                        e -> assertThat(PdRedirect.leaderIn(e.getTrailers())).isEqualTo("a:1"));
+    }
+
+    @Test
     void errorClosesStream() {
         send(-1);
         send(1);
         assertThat(call.status().getCode()).isEqualTo(Status.Code.INVALID_ARGUMENT);
-        assertThat(call.status().getDescription())
-                .isEqualTo("count is 4294967295; it must be between 1 and 262144");
+        assertThat(call.status().getDescription()).isEqualTo("count is -1");
         assertThat(call.responses).isEmpty();
         assertThat(endedStreams).containsExactly(stream);
     }

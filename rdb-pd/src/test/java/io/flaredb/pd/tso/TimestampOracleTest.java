@@ -144,7 +144,7 @@ class TimestampOracleTest {
                 .isInstanceOf(TimestampsUnavailableException.class)
                 .hasMessage(
                         "cannot allocate timestamps: the new high-water mark is not"
-                                + " durable: the disk write has not completed");
+                                + " durable: the write has not completed");
         store.recover();
         assertThat(allocateOnceAvailable(oracle)).isEqualTo(last + 1);
     }

@@ -30,21 +30,19 @@ final class RaftLogOpener {
     private RaftLogOpener() {}
 
     /**
-     * Returns the open log, or null for a placement driver, which has none.
+     * Returns the open log. The directory of an unreplicated placement driver receives one.
      *
      * @param expected the role of this process, or null to accept the directory of any role
      * @throws DataDirectoryUnusableException if the directory belongs to a different role or uses a
      *     different engine than the options request
      * @throws DataCorruptionException if the log is missing or corrupt
      */
-    static @Nullable RaftLogStore open(
+    static RaftLogStore open(
             DataDirectory directory,
             StorageOptions options,
             RocksHandle data,
             @Nullable ProcessRole expected) {
-        if (checkRole(directory, data, expected) == ProcessRole.PLACEMENT_DRIVER) {
-            return null;
-        }
+        ProcessRole role = checkRole(directory, data, expected);
         byte[] recorded = get(data, StateKey.RAFT_LOG_ENGINE);
         RaftLogEngine requested = options.raftLogEngine();
         RaftLogEngine engine = recorded == null ? null : StateValue.toRaftLogEngine(recorded);
@@ -59,6 +57,12 @@ final class RaftLogOpener {
                                     + " data directory")
                             .formatted(directory.path(), engine, requested),
                     null);
+        }
+        if (role == ProcessRole.PLACEMENT_DRIVER) {
+            data.<@Nullable Void>use(store -> {
+                StoreFormat.upgradePlacementDriver(directory.path(), store);
+                return null;
+            });
         }
         return switch (engine) {
             case ROCKSDB -> RocksLogStore.open(directory, options);

@@ -69,7 +69,7 @@ public final class ReplicaStorage {
 
     private final StorageEngine engine;
     private final RocksHandle rocks;
-    private final @Nullable RaftLogStore log;
+    private final RaftLogStore log;
     private final WriteFailureGuard guard;
     private final DiskSpaceMonitor space;
     private final Map<RegionId, RaftLog> logs = new ConcurrentHashMap<>();
@@ -79,7 +79,7 @@ public final class ReplicaStorage {
     ReplicaStorage(
             StorageEngine engine,
             RocksHandle rocks,
-            @Nullable RaftLogStore log,
+            RaftLogStore log,
             WriteFailureGuard guard,
             DiskSpaceMonitor space) {
         this.engine = engine;
@@ -91,7 +91,7 @@ public final class ReplicaStorage {
 
     /** Returns the Raft log of a region. The log of a new region is empty. */
     public RaftLog log(RegionId region) {
-        return logs.computeIfAbsent(region, id -> new RaftLog(id, logStore(), new LogHost()));
+        return logs.computeIfAbsent(region, id -> new RaftLog(id, log, new LogHost()));
     }
 
     /**
@@ -164,7 +164,7 @@ public final class ReplicaStorage {
 
     /** Returns whether compacting the Raft logs may free disk space. */
     public boolean hasReclaimableLogSpace() {
-        return logStore().hasReclaimableSpace();
+        return log.hasReclaimableSpace();
     }
 
     /** Returns why {@link #checkWritable} would fail, or null if the store is writable. */
@@ -178,7 +178,7 @@ public final class ReplicaStorage {
      * Never blocks.
      */
     public long logBusyNanos() {
-        return logStore().busyNanos();
+        return log.busyNanos();
     }
 
     /**
@@ -471,13 +471,6 @@ public final class ReplicaStorage {
         return engine.staging(name);
     }
 
-    RaftLogStore logStore() {
-        if (log == null) {
-            throw new IllegalStateException("a placement driver has no Raft log");
-        }
-        return log;
-    }
-
     /** Connects a Raft log to the write failure guard and to the data instance. */
     private final class LogHost implements RaftLog.Host {
         @Override
@@ -511,7 +504,7 @@ public final class ReplicaStorage {
      * change. A data directory that restarts with a lower position has lost acknowledged writes.
      */
     public long durableLogPosition() {
-        return logStore().durablePosition();
+        return log.durablePosition();
     }
 
     /**

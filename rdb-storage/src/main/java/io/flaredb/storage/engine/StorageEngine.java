@@ -63,7 +63,7 @@ import org.rocksdb.WriteBatch;
 public final class StorageEngine implements AutoCloseable {
     private final DataDirectory directory;
     private final RocksHandle rocks;
-    private final @Nullable RaftLogStore log; // null for a placement driver
+    private final RaftLogStore log;
     private final KvReader reader;
     private final MetadataCache state = new MetadataCache();
     private final WriteFailureGuard guard;
@@ -73,10 +73,7 @@ public final class StorageEngine implements AutoCloseable {
     private @Nullable StorageBatch openBatch; // guarded by writer
 
     private StorageEngine(
-            DataDirectory directory,
-            StorageOptions options,
-            RocksHandle rocks,
-            @Nullable RaftLogStore log) {
+            DataDirectory directory, StorageOptions options, RocksHandle rocks, RaftLogStore log) {
         this.directory = directory;
         this.rocks = rocks;
         this.log = log;
@@ -235,9 +232,7 @@ public final class StorageEngine implements AutoCloseable {
             directory.checkNotReplaced();
         } catch (DataCorruptionException e) {
             guard.failed(DiskWriteException.of(e)); // stops appends to the replaced directory
-            if (log != null) {
-                log.abandon();
-            }
+            log.abandon();
             rocks.use(database -> {
                 database.abandon();
                 return null;
@@ -256,7 +251,7 @@ public final class StorageEngine implements AutoCloseable {
      * close it before the engine.
      */
     public SpaceReclaimer newSpaceReclaimer() {
-        return new SpaceReclaimer(directory, rocks, replicas.logStore(), guard, replicas);
+        return new SpaceReclaimer(directory, rocks, log, guard, replicas);
     }
 
     /**
@@ -416,9 +411,7 @@ public final class StorageEngine implements AutoCloseable {
         writer.lock();
         try {
             rocks.close();
-            if (log != null) {
-                log.close();
-            }
+            log.close();
             directory.close();
         } finally {
             writer.unlock();

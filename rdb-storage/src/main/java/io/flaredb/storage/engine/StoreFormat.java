@@ -8,6 +8,7 @@ import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.Set;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteBatch;
@@ -21,6 +22,12 @@ import org.rocksdb.WriteBatch;
  */
 final class StoreFormat {
     static final int VERSION = 8;
+
+    /**
+     * The version of a placement driver's directory that has a Raft log. Earlier releases must
+     * reject it: they would ignore the log and reuse the timestamps and IDs in it.
+     */
+    static final int PD_VERSION = 9;
 
     private StoreFormat() {}
 
@@ -36,12 +43,16 @@ final class StoreFormat {
             return;
         }
         int version = StateValue.toU32(StateKey.FORMAT, stored);
-        if (version != VERSION) {
+        if (version != VERSION && version != PD_VERSION) {
             throw new DataDirectoryUnusableException(
                     ("data directory %s has format %s, but this version of FlareDB supports only"
-                                    + " format %s; use the version that created it, or a new data"
+                                    + " formats %s and %s; use the version that created it, or a new data"
                                     + " directory")
-                            .formatted(directory, Integer.toUnsignedString(version), VERSION),
+                            .formatted(
+                                    directory,
+                                    Integer.toUnsignedString(version),
+                                    VERSION,
+                                    PD_VERSION),
                     null);
         }
         if (!missing.isEmpty()) {
@@ -59,11 +70,23 @@ final class StoreFormat {
                     null);
         }
         store.missingFamilies().forEach(store::createFamily);
+        write(directory, store, VERSION);
+    }
+
+    /** Durably sets {@link #PD_VERSION}. Call it before a placement driver uses its Raft log. */
+    static void upgradePlacementDriver(Path directory, RocksStore store) {
+        byte[] stored = store.get(ColumnFamily.RAFT_STATE, StateKey.FORMAT.encode());
+        if (!Arrays.equals(stored, StateValue.ofU32(PD_VERSION))) {
+            write(directory, store, PD_VERSION);
+        }
+    }
+
+    private static void write(Path directory, RocksStore store, int version) {
         try (WriteBatch batch = new WriteBatch()) {
             batch.put(
                     store.handle(ColumnFamily.RAFT_STATE),
                     StateKey.FORMAT.encode(),
-                    StateValue.ofU32(VERSION));
+                    StateValue.ofU32(version));
             store.write(batch);
         } catch (RocksDBException e) {
             throw RocksErrors.onOpen(directory, e);

@@ -8,7 +8,7 @@ import java.util.UUID;
  * @param role the kind of process
  * @param uuid generated when the directory is created
  * @param clusterId unsigned; 0 if not yet assigned
- * @param storeId unsigned; 0 if not yet assigned, and for a placement driver
+ * @param storeId the store ID, or a placement driver's member ID; unsigned; 0 if not yet assigned
  */
 public record StoreIdentity(ProcessRole role, UUID uuid, long clusterId, long storeId) {
     /** Returns whether {@code next} differs from this identity only in unassigned fields. */

@@ -123,13 +123,15 @@ final class DataDirectoryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {6, 7, 9})
+    @ValueSource(ints = {6, 7, 10})
     void rejectsOlderAndNewerFormats(int version) {
         StorageEngine.open(dir, OPTIONS).close();
         setFormat(version);
 
         assertUnusable(
-                "has format " + version + ", but this version of FlareDB supports only format 8");
+                "has format "
+                        + version
+                        + ", but this version of FlareDB supports only formats 8 and 9");
     }
 
     @Test

@@ -4,20 +4,26 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.bytes.Bytes;
+import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.DataDirectoryUnusableException;
 import io.flaredb.storage.DirectoryCopy;
 import io.flaredb.storage.RaftLogEngine;
+import io.flaredb.storage.RawStore;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.meta.ProcessRole;
+import io.flaredb.storage.meta.StateKey;
+import io.flaredb.storage.meta.StateValue;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -46,17 +52,35 @@ class RaftLogOpenerTest {
     }
 
     @Test
-    void placementDriverHasNoRaftLog() {
-        try (StorageEngine engine =
-                StorageEngine.open(dir, OPTIONS, ProcessRole.PLACEMENT_DRIVER)) {
+    void unreplicatedPlacementDriverReceivesALogAndANewFormat() {
+        try (StorageEngine engine = StorageEngine.open(dir, OPTIONS)) {
             engine.writeIdentity(
                     new StoreIdentity(ProcessRole.PLACEMENT_DRIVER, UUID.randomUUID(), 1, 0));
         }
+        removeLog(dir);
+
         assertThatThrownBy(() -> StorageEngine.open(dir, OPTIONS, ProcessRole.STORE))
                 .isInstanceOf(DataDirectoryUnusableException.class);
-        StorageEngine.open(dir, OPTIONS).close();
-
         assertThat(DataDirectory.list(dir, "raft*")).isEmpty();
+        assertThat(format(dir)).isEqualTo(StateValue.ofU32(8));
+
+        try (StorageEngine engine =
+                StorageEngine.open(dir, OPTIONS, ProcessRole.PLACEMENT_DRIVER)) {
+            append(engine);
+        }
+        assertThat(format(dir)).isEqualTo(StateValue.ofU32(9));
+        append(dir, OPTIONS);
+    }
+
+    private static byte @Nullable [] format(Path data) {
+        return RawStore.get(data, ColumnFamily.RAFT_STATE, Bytes.wrap(StateKey.FORMAT.encode()));
+    }
+
+    /** Leaves a directory that has no log and records no engine. */
+    private static void removeLog(Path data) {
+        DirectoryCopy.delete(data.resolve("raft"));
+        RawStore.delete(
+                data, ColumnFamily.RAFT_STATE, Bytes.wrap(StateKey.RAFT_LOG_ENGINE.encode()));
     }
 
     @ParameterizedTest
@@ -119,8 +143,8 @@ class RaftLogOpenerTest {
         StorageEngine.open(other, OPTIONS.withRaftLogEngine(interrupted)).close();
         for (RaftLogEngine requested : RaftLogEngine.values()) {
             Path data = dir.resolve(requested.toString());
-            StorageEngine.open(data, OPTIONS, ProcessRole.PLACEMENT_DRIVER)
-                    .close(); // records no engine
+            StorageEngine.open(data, OPTIONS).close();
+            removeLog(data);
             DirectoryCopy.make(logDirectory(other, interrupted), logDirectory(data, interrupted));
 
             append(data, OPTIONS.withRaftLogEngine(requested));

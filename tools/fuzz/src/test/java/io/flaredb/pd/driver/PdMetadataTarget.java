@@ -10,8 +10,8 @@ import io.flaredb.fuzz.harness.FuzzFields;
 import io.flaredb.fuzz.harness.FuzzHarness;
 import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
-import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -60,6 +60,7 @@ public final class PdMetadataTarget implements FuzzTarget {
                         MetadataCodec.nextStoreId(3),
                         MetadataCodec.tsoHighWaterMark(4),
                         MetadataCodec.removedStore(2),
+                        MetadataCodec.members(MemberList.EMPTY.with(1, "127.0.0.1:1")),
                         MetadataCodec.store(new StoreRecord(1, new UUID(1, 2), "127.0.0.1:1", 5)),
                         MetadataCodec.region(
                                 RegionRoute.newBuilder()
@@ -100,9 +101,7 @@ public final class PdMetadataTarget implements FuzzTarget {
         }
         ClusterState state;
         try {
-            MetadataStore metadata = new MetadataStore(storage, FuzzHarness::report);
-            metadata.load();
-            state = metadata.current();
+            state = MetadataCodec.load(storage).build();
         } catch (IllegalStateException e) {
             assertThat(e).hasMessageContaining("not placement driver metadata");
             return;

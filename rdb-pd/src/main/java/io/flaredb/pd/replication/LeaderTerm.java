@@ -1,0 +1,101 @@
+package io.flaredb.pd.replication;
+
+import io.flaredb.pd.PdOptions;
+import io.flaredb.pd.driver.PlacementDriver;
+import io.flaredb.pd.metadata.MemberList;
+import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.metadata.MetadataStore;
+import io.flaredb.pd.metadata.MetadataStore.Change;
+import io.flaredb.proto.pd.PdMember;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * One uninterrupted period in which a member leads the placement driver. It owns all of the
+ * leader's in-memory state. Thread-safe.
+ */
+public final class LeaderTerm {
+    private final TermLog log;
+    private final MetadataStore metadata;
+    private final PlacementDriver driver;
+    private final LeadershipConfirmer confirmer;
+
+    private LeaderTerm(TermLog log, MetadataStore metadata, PlacementDriver driver) {
+        this.log = log;
+        this.metadata = metadata;
+        this.driver = driver;
+        this.confirmer = new LeadershipConfirmer(log, driver);
+    }
+
+    /**
+     * Loads the metadata and starts the term's placement driver. Blocks on the log.
+     *
+     * @param address this member's advertised address, or empty to keep the recorded one
+     */
+    static LeaderTerm begin(
+            TermLog log, StorageEngine engine, long clusterId, String address, PdOptions options) {
+        // After a failed leadership transfer, Raft resumes the same term. Its earlier proposals
+        // may still be in flight, and are applied before this empty entry.
+        log.commit(List.of());
+        MetadataStore metadata = new MetadataStore(log, MetadataCodec.load(engine));
+        if (metadata.current().members().members().isEmpty()) {
+            // The metadata of a new or upgraded cluster was written without the log, from which
+            // later members copy it. If this is interrupted, the next term repeats it.
+            MetadataCodec.forEachPage(engine, log::commit);
+        }
+        recordSelf(metadata, log.group().self().storeId(), address);
+        return new LeaderTerm(log, metadata, PlacementDriver.start(clusterId, metadata, options));
+    }
+
+    private static void recordSelf(MetadataStore metadata, long self, String address) {
+        metadata.change(state -> {
+            MemberList members = state.members();
+            PdMember recorded = members.find(self);
+            boolean isOutdated =
+                    recorded == null
+                            ? members.members().isEmpty()
+                            : !address.isEmpty() && !address.equals(recorded.getAddress());
+            if (!isOutdated) {
+                return new Change(state, List.of());
+            }
+            MemberList next = members.with(self, address);
+            return new Change(state.withMembers(next), List.of(MetadataCodec.members(next)));
+        });
+    }
+
+    /** Returns the Raft term. A failed leadership transfer starts a new period in the same term. */
+    public long number() {
+        return log.term();
+    }
+
+    /** Returns whether the period has not ended, as far as this member knows. */
+    public boolean isOpen() {
+        return log.isOpen();
+    }
+
+    public MetadataStore metadata() {
+        return metadata;
+    }
+
+    public PlacementDriver driver() {
+        return driver;
+    }
+
+    CompletableFuture<PlacementDriver> confirm() {
+        return confirmer.confirm();
+    }
+
+    /**
+     * Stops the placement driver. The only voter can still commit meanwhile, which lets the oracle
+     * return the timestamps that it has not used. With several members, the high-water mark only
+     * rises.
+     */
+    void end() {
+        if (!log.group().canReadLocally()) {
+            log.close();
+        }
+        driver.close();
+        log.close();
+    }
+}

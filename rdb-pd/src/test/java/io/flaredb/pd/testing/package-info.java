@@ -1,0 +1,5 @@
+/** In-process placement driver members for the tests of this module. */
+@NullMarked
+package io.flaredb.pd.testing;
+
+import org.jspecify.annotations.NullMarked;
