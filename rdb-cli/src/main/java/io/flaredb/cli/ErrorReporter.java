@@ -13,6 +13,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.rpc.CannotListenException;
+import io.flaredb.rpc.address.AdvertisedAddressException;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.storage.StorageException;
 import java.io.PrintStream;
@@ -71,6 +72,7 @@ final class ErrorReporter {
             case CommandException e -> report(e.exitCode(), message(e));
             case Encoding.NotUtf8Exception e -> report(ExitCode.FAILED, message(e));
             case CannotListenException e -> report(ExitCode.FAILED, message(e));
+            case AdvertisedAddressException e -> report(ExitCode.FAILED, message(e));
             case StorageException e -> report(ExitCode.FAILED, message(e));
             case PdException e ->
                     report(e.isRetryable() ? ExitCode.UNAVAILABLE : ExitCode.FAILED, message(e));

@@ -90,6 +90,10 @@ server --data-dir d --pd 127.0.0.1:0   | address "127.0.0.1:0": port must be bet
 server --data-dir d --addr here        | '--addr': address "here" is not host:port
 server --data-dir=/dev/null --addr 0.0.0.0:20160 | '--addr': '0.0.0.0:20160' is not an address that clients and other stores can connect to
 server --data-dir=/dev/null --addr [::]:0 | '--addr': '[::]:0' is not an address that clients and other stores can connect to
+server --data-dir=/dev/null --listen-addr 0.0.0.0:1 | --listen-addr 0.0.0.0:1 is a wildcard address; add --advertise-addr
+server --data-dir=/dev/null --advertise-addr a:1 | --advertise-addr requires --listen-addr, for example 0.0.0.0:1
+server --data-dir=/dev/null --addr a:1 --listen-addr a:1 | --addr sets both addresses
+server --data-dir=/dev/null --listen-addr a:1 --advertise-addr [::]:1 | '--advertise-addr': '[::]:1' is not an address that clients
 dev --data-dir=/dev/null --addr 0.0.0.0:0 | '--addr': '0.0.0.0:0' is not an address that clients and other stores can connect to
 server                                 | missing required option: '--data-dir=DIR'
 server --data-dir=                     | '--data-dir': '' is not a file or directory path

@@ -98,6 +98,12 @@ public record HostAndPort(String host, int port) {
         return ip != null && ip.isLoopbackAddress();
     }
 
+    /** Returns whether the host is 0.0.0.0 or {@code ::}. May block on name resolution. */
+    public boolean isWildcard() {
+        InetAddress ip = resolve().getAddress();
+        return ip != null && ip.isAnyLocalAddress();
+    }
+
     /** Returns the address in the format that {@link #parse(String)} accepts. */
     @Override
     public String toString() {

@@ -142,18 +142,7 @@ public final class StoreNode implements AutoCloseable {
         // A disk may have been mounted over the directory since the last attempt.
         engine.checkDirectoryNotReplaced();
         StoreIdentity stored = identity;
-        RegisterStoreResponse registered =
-                pd.register(
-                        RegisterStoreRequest.newBuilder()
-                                .setStoreUuid(ByteString.copyFrom(UuidBytes.encode(stored.uuid())))
-                                .setClusterId(stored.clusterId())
-                                .setStoreId(stored.storeId())
-                                .setAddress(address)
-                                .setLogPosition(engine.replicas().durableLogPosition())
-                                .setAllowDataLoss(options.allowDataLoss())
-                                .putAllLabels(options.labels())
-                                .setIncarnation(incarnation)
-                                .build());
+        RegisterStoreResponse registered = pd.register(registration(address).build());
         StoreIdentity joined =
                 new StoreIdentity(
                         ProcessRole.STORE,
@@ -178,7 +167,8 @@ public final class StoreNode implements AutoCloseable {
             for (Region region : bootstrap.getRegionsList()) {
                 engine.putRegion(new RegionId(region.getId()), region.toByteArray());
             }
-            if (bootstrap.getRegionsCount() == 0) {
+            // A node has no replica count of its own to compare with.
+            if (bootstrap.getRegionsCount() == 0 && !options.pdCandidate()) {
                 warnIfUnderReplicated(pd, joined);
             }
             engine.writeIdentity(joined); // last, so that an interrupted join is retried
@@ -186,6 +176,31 @@ public final class StoreNode implements AutoCloseable {
         }
         runtime = StoreRuntime.of(address, engine, joined, incarnation, pd, options, this::fail);
         return 0;
+    }
+
+    /**
+     * Checks that the placement driver would accept this store at an address. Changes nothing.
+     *
+     * @return whether the store is already registered at this address
+     * @throws PdException if it would not, or if it does not respond
+     */
+    public boolean checkRegistration(PdClient pd, String address) {
+        return pd.register(registration(address).setDryRun(true).build()).getAddressUnchanged();
+    }
+
+    private RegisterStoreRequest.Builder registration(String address) {
+        StoreIdentity stored = identity;
+        return RegisterStoreRequest.newBuilder()
+                .setStoreUuid(ByteString.copyFrom(UuidBytes.encode(stored.uuid())))
+                .setClusterId(stored.clusterId())
+                .setStoreId(stored.storeId())
+                .setAddress(address)
+                .setLogPosition(engine.replicas().durableLogPosition())
+                .setAllowDataLoss(options.allowDataLoss())
+                .putAllLabels(options.labels())
+                .setPdCandidate(options.pdCandidate())
+                .setNoReplace(!options.allowReplacement())
+                .setIncarnation(incarnation);
     }
 
     /** Warns if the first store bootstrapped the cluster with a lower replica count. */

@@ -29,6 +29,9 @@ import java.util.function.Consumer;
  * @param allowDataLoss whether the store starts even though its data directory has been rolled
  *     back. It may then have lost votes and acknowledged writes.
  * @param labels describe where the store runs; see {@link StoreLabels}
+ * @param allowReplacement whether a new store replaces a lost store that is registered at the same
+ *     address. Otherwise the placement driver rejects the new store.
+ * @param pdCandidate whether the store's process can also run a member of the placement driver
  * @param readLimits the thread and memory limits for reads
  * @param authorizer decides which keys a caller may access; the default allows everything
  * @param environment the clock, metrics registry and credentials
@@ -43,6 +46,8 @@ public record StoreOptions(
         Duration heartbeatInterval,
         Duration joinTimeout,
         boolean allowDataLoss,
+        boolean allowReplacement,
+        boolean pdCandidate,
         Map<String, String> labels,
         ReadLimits readLimits,
         Authorizer authorizer,
@@ -74,6 +79,8 @@ public record StoreOptions(
                 100_000,
                 Duration.ofSeconds(2),
                 Duration.ofSeconds(30),
+                false,
+                true,
                 false,
                 Map.of(),
                 ReadLimits.DEFAULT,
@@ -121,6 +128,14 @@ public record StoreOptions(
         return with(draft -> draft.labels = value);
     }
 
+    public StoreOptions withAllowReplacement(boolean value) {
+        return with(draft -> draft.allowReplacement = value);
+    }
+
+    public StoreOptions withPdCandidate(boolean value) {
+        return with(draft -> draft.pdCandidate = value);
+    }
+
     public StoreOptions withReadLimits(ReadLimits value) {
         return with(draft -> draft.readLimits = value);
     }
@@ -150,6 +165,8 @@ public record StoreOptions(
         private Duration heartbeatInterval;
         private Duration joinTimeout;
         private boolean allowDataLoss;
+        private boolean allowReplacement;
+        private boolean pdCandidate;
         private Map<String, String> labels;
         private ReadLimits readLimits;
         private Authorizer authorizer;
@@ -165,6 +182,8 @@ public record StoreOptions(
             heartbeatInterval = from.heartbeatInterval;
             joinTimeout = from.joinTimeout;
             allowDataLoss = from.allowDataLoss;
+            allowReplacement = from.allowReplacement;
+            pdCandidate = from.pdCandidate;
             labels = from.labels;
             readLimits = from.readLimits;
             authorizer = from.authorizer;
@@ -182,6 +201,8 @@ public record StoreOptions(
                     heartbeatInterval,
                     joinTimeout,
                     allowDataLoss,
+                    allowReplacement,
+                    pdCandidate,
                     labels,
                     readLimits,
                     authorizer,

@@ -1,10 +1,13 @@
 package io.flaredb.server;
 
+import com.google.common.collect.Comparators;
 import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.proto.connect.TargetHostCheck;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.address.AddressVerifier;
+import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.placement.GrpcPdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.rpc.KvService;
@@ -14,6 +17,7 @@ import io.grpc.BindableService;
 import io.grpc.ServerInterceptors;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.TimeUnit;
@@ -37,93 +41,150 @@ public final class StoreServer implements AutoCloseable {
 
     private static final long READY_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
 
+    private final Path dataDir;
+    private final StoreOptions options;
+    private final Consumer<Throwable> onFatal;
+    private final AtomicBoolean failed = new AtomicBoolean();
     private final StoreNode node;
     private final KvService kvService;
     private final RpcServer server;
+    private final ServerAddress address;
+    private final AddressVerifier addressVerifier;
     private final EventLoops loops;
+    private final HostAndPort placementDriver;
     private final GrpcPdClient pd;
 
+    private volatile boolean addressVerified;
     private volatile @Nullable Thread backgroundJoin; // set if the store was ready before bootstrap
 
     private StoreServer(
-            StoreNode node,
-            KvService kvService,
-            RpcServer server,
-            EventLoops loops,
-            GrpcPdClient pd) {
-        this.node = node;
-        this.kvService = kvService;
-        this.server = server;
-        this.loops = loops;
-        this.pd = pd;
+            Path dataDir,
+            ServerAddress requested,
+            HostAndPort placementDriver,
+            StoreOptions options,
+            List<BindableService> otherServices,
+            Consumer<Throwable> onFatal) {
+        this.dataDir = dataDir;
+        this.options = options;
+        this.placementDriver = placementDriver;
+        this.onFatal =
+                failure -> {
+                    // Report first, so that the caller has the failure when join() returns.
+                    onFatal.accept(failure);
+                    failed.set(true);
+                };
+        node = StoreNode.open(dataDir, options, this.onFatal);
+        loops = new EventLoops();
+        kvService = new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
+        List<BindableService> services = new ArrayList<>(otherServices);
+        services.add(checkingTargetHost(kvService, requested.advertised()));
+        try {
+            // Listen before joining, because the store registers its actual port. Until it has
+            // joined, the node has no regions to serve.
+            server =
+                    RpcServer.start(
+                            requested.listen(),
+                            options.environment(),
+                            services,
+                            StoreNode.STOP_GRACE,
+                            loops);
+        } catch (RuntimeException e) {
+            node.close();
+            throw e;
+        }
+        address = requested.boundTo(server.address().port());
+        addressVerifier = new AddressVerifier(options.environment().channelCredentials());
+        server.add(addressVerifier.service());
+        pd = new GrpcPdClient(placementDriver, options.environment().channelCredentials());
     }
 
-    /**
-     * Opens the data directory, starts listening and joins the cluster. Returns when the store is
-     * ready, as decided by {@link ReadinessCheck}. If the cluster cannot be bootstrapped because
-     * other stores have not started, the method returns after a few seconds and the store joins in
-     * the background.
-     *
-     * @param listen the listen address; port 0 selects a free port
-     * @param placementDriver the PD address, which is retried for up to {@link
-     *     StoreOptions#joinTimeout()}
-     * @param onFatal see {@link StoreNode#open}
-     * @throws io.flaredb.storage.StorageException if the directory is in use, does not belong to a
-     *     store, or is corrupt
-     * @throws io.flaredb.rpc.CannotListenException if the address is in use
-     * @throws PdException if the placement driver rejects the store or does not respond
-     * @throws CancellationException if the thread is interrupted while the store is joining. The
-     *     interrupt flag is cleared.
-     */
+    /** Starts a store that advertises its listen address. */
     public static StoreServer start(
             Path dataDir,
             HostAndPort listen,
             HostAndPort placementDriver,
             StoreOptions options,
             Consumer<Throwable> onFatal) {
-        AtomicBoolean failed = new AtomicBoolean();
-        Consumer<Throwable> recordFailure =
-                failure -> {
-                    // Report first, so that the caller has the failure when start() returns.
-                    onFatal.accept(failure);
-                    failed.set(true);
-                };
-        StoreNode node = StoreNode.open(dataDir, options, recordFailure);
-        GrpcPdClient pd =
-                new GrpcPdClient(placementDriver, options.environment().channelCredentials());
-        EventLoops loops = new EventLoops();
-        KvService kvService =
-                new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
-        RpcServer server;
-        try {
-            // Listen before joining, because the store registers its actual port. Until it has
-            // joined, the node has no regions to serve.
-            server =
-                    RpcServer.start(
-                            listen,
-                            options.environment(),
-                            List.of(checkingTargetHost(kvService, listen)),
-                            StoreNode.STOP_GRACE,
-                            loops);
-        } catch (RuntimeException e) {
-            pd.close();
-            node.close();
-            throw e;
-        }
-        StoreServer started = new StoreServer(node, kvService, server, loops, pd);
-        try {
-            if (!started.join(dataDir, options, grace(options).multipliedBy(2))) {
-                started.joinInBackground(dataDir, options, recordFailure);
-                server.becomeReady();
-            } else if (started.awaitReadiness(failed, options)) {
+        return start(dataDir, ServerAddress.of(listen), placementDriver, options, onFatal);
+    }
 
-                server.becomeReady();
-            }
+    /** Starts a store: calls {@link #listen} and {@link #join}, and throws what they throw. */
+    public static StoreServer start(
+            Path dataDir,
+            ServerAddress address,
+            HostAndPort placementDriver,
+            StoreOptions options,
+            Consumer<Throwable> onFatal) {
+        StoreServer started =
+                listen(dataDir, address, placementDriver, options, List.of(), onFatal);
+        try {
+            started.join();
             return started;
         } catch (RuntimeException e) {
             started.close();
             throw e;
         }
+    }
+
+    /**
+     * Opens the data directory and starts listening. The caller must then call {@link #join}.
+     *
+     * @param placementDriver the PD address
+     * @param otherServices the client services of other components that share the store's port
+     * @param onFatal see {@link StoreNode#open}
+     * @throws io.flaredb.storage.StorageException if the directory is in use, does not belong to a
+     *     store, or is corrupt
+     * @throws io.flaredb.rpc.CannotListenException if the address is in use
+     */
+    public static StoreServer listen(
+            Path dataDir,
+            ServerAddress address,
+            HostAndPort placementDriver,
+            StoreOptions options,
+            List<BindableService> otherServices,
+            Consumer<Throwable> onFatal) {
+        return new StoreServer(dataDir, address, placementDriver, options, otherServices, onFatal);
+    }
+
+    /**
+     * Joins the cluster. Returns when the store is ready, as decided by {@link ReadinessCheck}. If
+     * the cluster cannot be bootstrapped because other stores have not started, the method returns
+     * after a few seconds and the store joins in the background.
+     *
+     * @throws PdException if the placement driver rejects the store, or does not respond within
+     *     {@link StoreOptions#joinTimeout()}. The caller may retry if the exception is retryable.
+     * @throws io.flaredb.rpc.address.AdvertisedAddressException if the advertised address does not
+     *     lead to this server. The store has not registered.
+     * @throws CancellationException if the thread is interrupted while the store is joining. The
+     *     interrupt flag is cleared.
+     */
+    public void join() {
+        if (!join(grace(options).multipliedBy(2))) {
+            joinInBackground();
+            server.becomeReady();
+        } else if (awaitReadiness()) {
+            server.becomeReady();
+        }
+    }
+
+    /**
+     * Verifies a new advertised address once the placement driver is running and can call back. A
+     * registered address causes only a warning, so that a store can restart during a partition.
+     */
+    private void verifyAddress() {
+        if (addressVerified) {
+            return;
+        }
+        List<HostAndPort> peers = List.of(placementDriver);
+        if (node.checkRegistration(pd, address().toString())) {
+            addressVerifier.warnInBackground(address, peers);
+        } else {
+            addressVerifier.verify(
+                    address,
+                    peers,
+                    Comparators.min(options.joinTimeout(), AddressVerifier.RETRY_TIMEOUT));
+        }
+        addressVerified = true;
     }
 
     private static BindableService checkingTargetHost(
@@ -136,7 +197,7 @@ public final class StoreServer implements AutoCloseable {
         return options.electionTimeout().multipliedBy(3).plus(options.heartbeatInterval());
     }
 
-    private void joinInBackground(Path dataDir, StoreOptions options, Consumer<Throwable> onFatal) {
+    private void joinInBackground() {
         log.warn(
                 "reporting ready without regions, so that the remaining initial stores can be started");
         backgroundJoin =
@@ -145,7 +206,7 @@ public final class StoreServer implements AutoCloseable {
                         .name("join")
                         .start(() -> {
                             try {
-                                join(dataDir, options, null);
+                                join(null);
                             } catch (RuntimeException | Error e) {
                                 if (e instanceof CancellationException || Thread.interrupted()) {
                                     log.debug("stopped while waiting for bootstrap", e);
@@ -162,7 +223,7 @@ public final class StoreServer implements AutoCloseable {
      * @param bootstrapTimeout how long to wait for other stores, or null for no limit
      * @return false if bootstrap still needs other stores after that time
      */
-    private boolean join(Path dataDir, StoreOptions options, @Nullable Duration bootstrapTimeout) {
+    private boolean join(@Nullable Duration bootstrapTimeout) {
         long startNanos = System.nanoTime();
         long deadlineNanos = startNanos + options.joinTimeout().toNanos();
         String logged = "";
@@ -170,7 +231,8 @@ public final class StoreServer implements AutoCloseable {
             String waitingFor;
             String detail = "";
             try {
-                int missingStores = node.join(pd, server.address().toString());
+                verifyAddress();
+                int missingStores = node.join(pd, address().toString());
                 if (missingStores == 0) {
                     server.add(checkingTargetHost(node.replication(), address()));
                     server.add(
@@ -221,7 +283,7 @@ public final class StoreServer implements AutoCloseable {
     }
 
     /** Returns false if the store has failed or the thread was interrupted before it was ready. */
-    private boolean awaitReadiness(AtomicBoolean failed, StoreOptions options) {
+    private boolean awaitReadiness() {
         ReadinessCheck check = new ReadinessCheck(node, pd, grace(options), System::nanoTime);
         long nextLogNanos = System.nanoTime() + LOG_WAIT_AFTER_NANOS;
         while (!failed.get() && !Thread.currentThread().isInterrupted()) {
@@ -237,9 +299,24 @@ public final class StoreServer implements AutoCloseable {
         return false;
     }
 
-    /** Returns the listen address, with the actual port. */
+    /** Returns the advertised address, with the actual port. */
     public HostAndPort address() {
-        return server.address();
+        return address.advertised();
+    }
+
+    /** Returns the listen address and the advertised address, with the actual ports. */
+    public ServerAddress addresses() {
+        return address;
+    }
+
+    /** Returns the gRPC server, to which other components may add services. */
+    public RpcServer rpc() {
+        return server;
+    }
+
+    /** Returns the verifier of this server's advertised address. */
+    public AddressVerifier addressVerifier() {
+        return addressVerifier;
     }
 
     /** Returns the node that this server serves. */

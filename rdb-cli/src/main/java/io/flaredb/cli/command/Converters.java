@@ -3,7 +3,6 @@ package io.flaredb.cli.command;
 import io.flaredb.cli.output.Encoding;
 import io.flaredb.cli.output.OutputFormat;
 import io.flaredb.rpc.HostAndPort;
-import java.net.InetAddress;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Iterator;
@@ -198,21 +197,17 @@ public final class Converters {
         }
     }
 
-    /**
-     * Parses a store's listen address. It is advertised to the cluster, so it must not be a
-     * wildcard address.
-     */
+    /** Parses an address that is advertised to the cluster, and so must not be a wildcard. */
     public static final class AdvertisedAddress extends Address {
         @Override
         public HostAndPort convert(String text) {
             HostAndPort address = super.convert(text);
-            InetAddress ip =
-                    address.resolve().getAddress(); // null if unresolved; binding reports that
-            if (ip != null && ip.isAnyLocalAddress()) {
+            if (address.isWildcard()) {
                 throw invalid(
                         text,
                         "an address that clients and other stores can connect to; use this"
-                                + " machine's IP address or host name");
+                                + " machine's IP address or host name. To listen on all interfaces,"
+                                + " use --listen-addr with --advertise-addr");
             }
             return address;
         }

@@ -5,14 +5,13 @@ import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.storage.meta.StoreIdentity;
 import java.nio.file.Path;
 import java.time.Duration;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -22,8 +21,6 @@ import picocli.CommandLine.Option;
         name = "server",
         description = "Run a store, which holds region replicas and serves clients.")
 public final class ServerCommand extends DaemonCommand {
-    private static final Logger LOG = LoggerFactory.getLogger(ServerCommand.class);
-
     public static final String DEFAULT_ADDRESS = "127.0.0.1:20160";
 
     @Option(
@@ -33,18 +30,7 @@ public final class ServerCommand extends DaemonCommand {
             description = "Data directory; created if it does not exist.")
     private Path dataDir;
 
-    @Option(
-            names = "--addr",
-            paramLabel = "HOST:PORT",
-            defaultValue = DEFAULT_ADDRESS,
-            converter = Converters.AdvertisedAddress.class,
-            description =
-                    "Address to listen on. It is advertised to clients and other stores, so it"
-                            + " cannot be 0.0.0.0. Port 0 selects a free port. Default: "
-                            + DEFAULT_ADDRESS
-                            + ".")
-    private HostAndPort address;
-
+    @Mixin private AddressOptions addressOptions;
     @Mixin private PdOption pd;
     @Mixin private LabelsOption labels;
 
@@ -84,13 +70,13 @@ public final class ServerCommand extends DaemonCommand {
 
     @Override
     protected ExitCode serve(CliEnvironment environment) {
+        ServerAddress address = addressOptions.address(DEFAULT_ADDRESS);
         Daemon daemon = new Daemon();
-        return daemon.run(environment, () -> start(daemon));
+        return daemon.run(environment, () -> start(address, daemon));
     }
 
-    private Daemon.Servers start(Daemon daemon) {
+    private Daemon.Servers start(ServerAddress address, Daemon daemon) {
         HostAndPort placementDriver = pd.address();
-        warnIfAdvertisingLoopback(placementDriver);
         StoreOptions options =
                 replication.applyTo(
                         StoreOptions.defaults()
@@ -107,7 +93,7 @@ public final class ServerCommand extends DaemonCommand {
         StoreIdentity identity = server.node().assignedIdentity();
         return new Daemon.Servers(
                 "flaredb server ready: "
-                        + server.address()
+                        + AddressOptions.describe(server.addresses())
                         + " store "
                         + Long.toUnsignedString(identity.storeId())
                         + " cluster "
@@ -117,15 +103,6 @@ public final class ServerCommand extends DaemonCommand {
                         + " data "
                         + dataDir,
                 server::close);
-    }
-
-    private void warnIfAdvertisingLoopback(HostAndPort placementDriver) {
-        if (address.isLoopback() && !placementDriver.isLoopback()) {
-            LOG.warn(
-                    "--addr {} is advertised to the cluster but is a loopback address; other"
-                            + " machines cannot reach this store",
-                    address);
-        }
     }
 
     static final class InitialReplicas extends Converters.Count {

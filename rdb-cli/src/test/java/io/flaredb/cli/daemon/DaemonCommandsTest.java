@@ -53,6 +53,36 @@ class DaemonCommandsTest {
     }
 
     @Test
+    void serverRegistersOnlyAnAdvertisedAddressThatLeadsToIt() throws Exception {
+        try (InProcessDaemon pd = pd("pd")) {
+            String address = pd.ready("ready:");
+            String[] options = {
+                "server",
+                "--pd",
+                address,
+                "--data-dir",
+                path("store"),
+                "--listen-addr=0.0.0.0:0",
+                "--join-timeout=1s",
+                "--advertise-addr"
+            };
+
+            CliRun wrong = CliRun.flaredb(with(options, address));
+            assertThat(wrong.err())
+                    .startsWith("flaredb: advertised address " + address)
+                    .contains("another server responds there");
+            assertThat(wrong.exitCode()).isEqualTo(1);
+            assertThat(CliRun.words("store list --pd", address).out()).doesNotContain(address);
+
+            try (InProcessDaemon server = InProcessDaemon.start(with(options, "localhost:0"))) {
+                assertThat(server.out())
+                        .containsPattern("ready: localhost:(\\d+) listen 0.0.0.0:\\1 store 1 ");
+                assertThat(CliRun.words("raw put k v --pd", address).exitCode()).isZero();
+            }
+        }
+    }
+
+    @Test
     void devKeepsItsDataAcrossRestarts() throws Exception {
         String cluster;
         try (InProcessDaemon dev = dev("data")) {

@@ -144,16 +144,17 @@ public final class PlacementDriver implements AutoCloseable {
      */
     public RegisterStoreResponse registerStore(RegisterStoreRequest request) {
         StoreRegistration registration = StoreRegistration.of(request);
+        if (request.getNoReplace()) {
+            registration.checkReplacesNoStore(state.current(), clusterId);
+        }
+        if (request.getDryRun()) {
+            decide(registration, state.current());
+            return RegisterStoreResponse.newBuilder()
+                    .setAddressUnchanged(registration.keepsAddress(state.current()))
+                    .build();
+        }
         StoreRecord store =
-                state.change(current ->
-                                registration.decide(
-                                        current,
-                                        clusterId,
-                                        environment.clock().currentTimeMillis(),
-                                        liveness::isDown,
-                                        storeMonitor::withLatestHeartbeat,
-                                        HEARTBEAT_TIMEOUT))
-                        .storeOf(registration.uuid());
+                state.change(current -> decide(registration, current)).storeOf(registration.uuid());
         if (store == null) {
             throw new AssertionError("store is missing after registration");
         }
@@ -163,6 +164,16 @@ public final class PlacementDriver implements AutoCloseable {
                 .setClusterId(clusterId)
                 .setStoreId(store.id())
                 .build();
+    }
+
+    private Change decide(StoreRegistration registration, ClusterState current) {
+        return registration.decide(
+                current,
+                clusterId,
+                environment.clock().currentTimeMillis(),
+                liveness::isDown,
+                storeMonitor::withLatestHeartbeat,
+                HEARTBEAT_TIMEOUT);
     }
 
     /**

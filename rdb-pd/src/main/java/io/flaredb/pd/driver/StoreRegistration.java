@@ -171,6 +171,25 @@ record StoreRegistration(
         return known == null || owner.equals(StoreReplacement.successorOf(state, known.id()));
     }
 
+    /** Returns whether the store is already registered at this address. */
+    boolean keepsAddress(ClusterState state) {
+        StoreRecord known = state.storeOf(uuid);
+        return known != null && known.address().equals(address);
+    }
+
+    /** Rejects a new store whose address belongs to another store. */
+    void checkReplacesNoStore(ClusterState state, long ourClusterId) {
+        StoreRecord owner = otherOwner(state);
+        if (owner != null && clusterId == 0 && state.storeOf(uuid) == null) {
+            throw new PlacementDriverException.WrongCluster(
+                    "the directory is new, but address %s is registered to store %s of cluster %s; start with that store's data directory or at another address. If its data is lost, start with --replace"
+                            .formatted(
+                                    address,
+                                    Long.toUnsignedString(owner.id()),
+                                    Long.toUnsignedString(ourClusterId)));
+        }
+    }
+
     private void checkIdentity(@Nullable StoreRecord known, long ourClusterId) {
         if (clusterId != 0 && clusterId != ourClusterId) {
             throw new PlacementDriverException.WrongCluster(

@@ -66,7 +66,12 @@ class CorpusReplayTest {
         }
         assertThat(services)
                 .containsExactlyInAnyOrder(
-                        "FlareKv", "FlareRegion", "FlareStore", "PlacementDriver", "Raft");
+                        "AddressProbe",
+                        "FlareKv",
+                        "FlareRegion",
+                        "FlareStore",
+                        "PlacementDriver",
+                        "Raft");
     }
 
     private static void replay(FuzzHarness harness, String name, byte[] input) {
