@@ -7,6 +7,7 @@ import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMember;
+import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
@@ -240,10 +241,11 @@ public final class PdNode implements AutoCloseable {
                 RaftHost.open(
                         engine,
                         new RaftOptions(
-                                clusterId(),
-                                self,
-                                RaftTiming.of(options.electionTimeout()),
-                                options.snapshotCount()),
+                                        clusterId(),
+                                        self,
+                                        RaftTiming.of(options.electionTimeout()),
+                                        options.snapshotCount())
+                                .withRole(HostRole.PLACEMENT_DRIVER),
                         addresses,
                         options.environment().channelCredentials(),
                         onFatal);
