@@ -1,0 +1,40 @@
+package io.flaredb.pd.schedule;
+
+/**
+ * A store as the schedulers see it.
+ *
+ * @param zone the value of the store's zone label. A store with an empty zone shares a zone with no
+ *     other store.
+ * @param writable false if the store rejects writes, for example because its disk is nearly full
+ * @param decommissioning whether an operator has asked to drain the store
+ * @param successor the store that finally took over this store's address, or 0
+ * @param flapping whether the store has reconnected several times recently. Such a store receives a
+ *     replica only to restore the replica count, and receives no leaders for balance.
+ */
+public record StoreView(
+        long id,
+        Liveness liveness,
+        String zone,
+        boolean writable,
+        boolean decommissioning,
+        long successor,
+        boolean flapping) {
+
+    /** How recently a store has sent a heartbeat. */
+    public enum Liveness {
+        UP,
+        /** The store has missed heartbeats, but is expected to return and keeps its replicas. */
+        DISCONNECTED,
+        /** The store has missed heartbeats for so long that its replicas are rebuilt elsewhere. */
+        DOWN
+    }
+
+    boolean isUp() {
+        return liveness == Liveness.UP;
+    }
+
+    /** Tests whether the store may receive replicas and leaders. */
+    boolean canReceive() {
+        return isUp() && writable && !decommissioning;
+    }
+}
