@@ -86,7 +86,7 @@ final class AotTrainCommand implements Callable<Integer> {
                         StoreServer.start(
                                 directory.resolve("store"),
                                 ANY_PORT,
-                                pd.address(),
+                                List.of(pd.address()),
                                 StoreOptions.defaults(),
                                 this::reportFailure)) {
             COMMANDS.forEach(command -> run(pd.address(), command));

@@ -83,6 +83,8 @@ status --timeout 1441m                 | '--timeout': '1441m' is not a duration 
 status -o xml                          | '--output': 'xml' is not one of text, json
 status --encoding latin1               | '--encoding': 'latin1' is not one of utf8, hex, base64
 status --pd somewhere                  | --pd: address "somewhere" is not host:port, for example 127.0.0.1:2379
+status --endpoints a:1,,b:2            | --endpoints: address "" is not host:port
+status --endpoints a:1 --pd b:2        | --pd is an alias of --endpoints; give only one of them
 status --pd my_pd:2379                 | --pd: address "my_pd:2379": "my_pd" is neither an IP address nor a name of letters
 status --pd 127.0.0.1:99999            | address "127.0.0.1:99999": port must be between 1 and 65535
 status --pd 127.0.0.1:0                | address "127.0.0.1:0": port must be between 1 and 65535
@@ -209,6 +211,10 @@ completion csh                         | unexpected argument 'csh'
 
     @Test
     void namesTheInvalidEnvironmentVariable() {
+        Map<String, String> both = Map.of("FLAREDB_ENDPOINTS", "a:1,b", "FLAREDB_PD", "nowhere");
+        assertUsage(
+                CliRun.flaredb(both, new byte[0], "status"),
+                "invalid value for FLAREDB_ENDPOINTS: address \"b\" is not host:port");
         CliRun pd = CliRun.flaredb(Map.of("FLAREDB_PD", "nowhere"), new byte[0], "status");
         assertUsage(pd, "invalid value for FLAREDB_PD: address \"nowhere\" is not host:port");
         CliRun level = CliRun.flaredb(Map.of("FLAREDB_LOG_LEVEL", "loud"), new byte[0], "status");

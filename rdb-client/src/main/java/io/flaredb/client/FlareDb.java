@@ -23,20 +23,22 @@ import java.util.Objects;
  */
 public interface FlareDb extends AutoCloseable {
     /** Calls {@link #connect(String, FlareDbOptions)} with the default options. */
-    static FlareDb connect(String pdAddress) {
-        return connect(pdAddress, FlareDbOptions.defaults());
+    static FlareDb connect(String endpoints) {
+        return connect(endpoints, FlareDbOptions.defaults());
     }
 
     /**
      * Creates a client of a cluster. Connections are opened on first use, so this method does not
      * block, and an unreachable cluster is reported by the first operation.
      *
-     * @param pdAddress the placement driver's "host:port"
-     * @throws InvalidRequestException if the address is malformed
+     * @param endpoints the "host:port" addresses of up to 64 nodes or placement drivers, separated
+     *     by commas. One reachable endpoint is enough: the client learns the members of the
+     *     placement driver from it, and follows their leader.
+     * @throws InvalidRequestException if an address is malformed
      */
-    static FlareDb connect(String pdAddress, FlareDbOptions options) {
+    static FlareDb connect(String endpoints, FlareDbOptions options) {
         Objects.requireNonNull(options, "options");
-        return DefaultFlareDb.connect(pdAddress, options);
+        return DefaultFlareDb.connect(endpoints, options);
     }
 
     /** Calls {@link #openEmbedded(Path, FlareDbOptions)} with the default options. */

@@ -6,6 +6,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import java.nio.file.Path;
+import java.util.List;
 
 /** A real placement driver and a real store in this process, reached over gRPC. */
 final class LocalCluster implements AutoCloseable {
@@ -41,7 +42,7 @@ final class LocalCluster implements AutoCloseable {
         return StoreServer.start(
                 dataDir.resolve("store"),
                 address,
-                placement.address(),
+                List.of(placement.address()),
                 options,
                 failure -> {
                     throw new AssertionError(failure);

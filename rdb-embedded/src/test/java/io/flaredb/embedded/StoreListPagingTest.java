@@ -11,6 +11,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.placement.GrpcPdClient;
 import io.grpc.InsecureChannelCredentials;
 import java.nio.file.Path;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -27,7 +28,8 @@ class StoreListPagingTest {
                                 ServerEnvironment.DEFAULT,
                                 failure -> {});
                 GrpcPdClient pd =
-                        new GrpcPdClient(server.address(), InsecureChannelCredentials.create());
+                        new GrpcPdClient(
+                                List.of(server.address()), InsecureChannelCredentials.create());
                 FlareDb db = FlareDb.connect(server.address().toString())) {
             for (int i = 1; i <= STORES; i++) {
                 pd.register(

@@ -51,7 +51,7 @@ public final class StoreServer implements AutoCloseable {
     private final ServerAddress address;
     private final AddressVerifier addressVerifier;
     private final EventLoops loops;
-    private final HostAndPort placementDriver;
+    private final List<HostAndPort> endpoints;
     private final GrpcPdClient pd;
 
     private volatile boolean addressVerified;
@@ -60,13 +60,13 @@ public final class StoreServer implements AutoCloseable {
     private StoreServer(
             Path dataDir,
             ServerAddress requested,
-            HostAndPort placementDriver,
+            List<HostAndPort> endpoints,
             StoreOptions options,
             List<BindableService> otherServices,
             Consumer<Throwable> onFatal) {
         this.dataDir = dataDir;
         this.options = options;
-        this.placementDriver = placementDriver;
+        this.endpoints = endpoints;
         this.onFatal =
                 failure -> {
                     // Report first, so that the caller has the failure when join() returns.
@@ -95,28 +95,27 @@ public final class StoreServer implements AutoCloseable {
         address = requested.boundTo(server.address().port());
         addressVerifier = new AddressVerifier(options.environment().channelCredentials());
         server.add(addressVerifier.service());
-        pd = new GrpcPdClient(placementDriver, options.environment().channelCredentials());
+        pd = new GrpcPdClient(endpoints, options.environment().channelCredentials());
     }
 
     /** Starts a store that advertises its listen address. */
     public static StoreServer start(
             Path dataDir,
             HostAndPort listen,
-            HostAndPort placementDriver,
+            List<HostAndPort> endpoints,
             StoreOptions options,
             Consumer<Throwable> onFatal) {
-        return start(dataDir, ServerAddress.of(listen), placementDriver, options, onFatal);
+        return start(dataDir, ServerAddress.of(listen), endpoints, options, onFatal);
     }
 
     /** Starts a store: calls {@link #listen} and {@link #join}, and throws what they throw. */
     public static StoreServer start(
             Path dataDir,
             ServerAddress address,
-            HostAndPort placementDriver,
+            List<HostAndPort> endpoints,
             StoreOptions options,
             Consumer<Throwable> onFatal) {
-        StoreServer started =
-                listen(dataDir, address, placementDriver, options, List.of(), onFatal);
+        StoreServer started = listen(dataDir, address, endpoints, options, List.of(), onFatal);
         try {
             started.join();
             return started;
@@ -129,7 +128,7 @@ public final class StoreServer implements AutoCloseable {
     /**
      * Opens the data directory and starts listening. The caller must then call {@link #join}.
      *
-     * @param placementDriver the PD address
+     * @param endpoints the PD address
      * @param otherServices the client services of other components that share the store's port
      * @param onFatal see {@link StoreNode#open}
      * @throws io.flaredb.storage.StorageException if the directory is in use, does not belong to a
@@ -139,11 +138,11 @@ public final class StoreServer implements AutoCloseable {
     public static StoreServer listen(
             Path dataDir,
             ServerAddress address,
-            HostAndPort placementDriver,
+            List<HostAndPort> endpoints,
             StoreOptions options,
             List<BindableService> otherServices,
             Consumer<Throwable> onFatal) {
-        return new StoreServer(dataDir, address, placementDriver, options, otherServices, onFatal);
+        return new StoreServer(dataDir, address, endpoints, options, otherServices, onFatal);
     }
 
     /**
@@ -175,13 +174,12 @@ public final class StoreServer implements AutoCloseable {
         if (addressVerified) {
             return;
         }
-        List<HostAndPort> peers = List.of(placementDriver);
         if (node.checkRegistration(pd, address().toString())) {
-            addressVerifier.warnInBackground(address, peers);
+            addressVerifier.warnInBackground(address, endpoints);
         } else {
             addressVerifier.verify(
                     address,
-                    peers,
+                    endpoints,
                     Comparators.min(options.joinTimeout(), AddressVerifier.RETRY_TIMEOUT));
         }
         addressVerified = true;

@@ -31,14 +31,14 @@ public final class StatusCommand extends ClientCommand {
         if (output.isJson()) {
             output.json(
                     new StatusJson(
-                            pd.address().toString(),
+                            pd.text(),
                             new Uint64(clusterId),
                             StoreCommand.json(stores),
                             RegionCommand.json(regions)));
             return ExitCode.OK;
         }
         long up = stores.stream().filter(s -> s.state() == StoreInfo.State.UP).count();
-        output.line("pd       " + pd.address());
+        output.line("pd       " + pd.text());
         output.line("cluster  " + Long.toUnsignedString(clusterId));
         output.line("stores   " + stores.size() + " (" + up + " up)");
         output.line("regions  " + regions.size());

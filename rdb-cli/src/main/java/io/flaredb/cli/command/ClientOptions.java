@@ -7,7 +7,6 @@ import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.OutputFormat;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
-import io.flaredb.rpc.HostAndPort;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
@@ -61,10 +60,9 @@ public final class ClientOptions {
     private @Nullable Encoding encoding;
 
     /** Creates a client that connects lazily: the first request reports an unreachable cluster. */
-    public static FlareDb connect(HostAndPort pd, Duration timeout, Executor executor) {
+    public static FlareDb connect(String endpoints, Duration timeout, Executor executor) {
         return FlareDb.connect(
-                pd.toString(),
-                FlareDbOptions.defaults().withTimeout(timeout).withExecutor(executor));
+                endpoints, FlareDbOptions.defaults().withTimeout(timeout).withExecutor(executor));
     }
 
     /** Returns the value of {@code --timeout}, or the default if it is not given. */

@@ -1,17 +1,24 @@
 package io.flaredb.cli.command;
 
 import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.proto.connect.PdLocator;
 import io.flaredb.rpc.HostAndPort;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.Spec;
 
-/** The {@code --pd} option: the address of the placement driver (PD). */
+/**
+ * The {@code --endpoints} option and its alias {@code --pd}: the addresses through which a command
+ * finds the placement driver (PD).
+ */
 public final class PdOption {
-    /** The environment variable that applies when the option is not given. */
-    static final String VARIABLE = "FLAREDB_PD";
+    /** The environment variables that apply when the option is not given, by priority. */
+    private static final List<String> VARIABLES = List.of("FLAREDB_ENDPOINTS", "FLAREDB_PD");
 
     public static final String DEFAULT = "127.0.0.1:2379";
 
@@ -19,34 +26,58 @@ public final class PdOption {
     private CommandSpec mixee;
 
     @Option(
-            names = "--pd",
-            paramLabel = "HOST:PORT",
+            names = "--endpoints",
+            paramLabel = "HOST:PORT,...",
             order = 100,
             description =
-                    "Address of the placement driver (PD). Default: $"
-                            + VARIABLE
-                            + ", or "
+                    "Addresses of nodes or placement drivers (PDs), separated by commas. Alias:"
+                            + " --pd. Default: $FLAREDB_ENDPOINTS, $FLAREDB_PD, or "
                             + DEFAULT
                             + ".")
-    private @Nullable String option;
+    private @Nullable String endpoints;
+
+    @Option(names = "--pd", paramLabel = "HOST:PORT,...", hidden = true)
+    private @Nullable String alias;
 
     /**
-     * Returns the address from the option, the environment or the default, in that order.
+     * Returns the addresses from the option, the environment or the default, in that order.
      *
-     * @throws ParameterException if the address is invalid
+     * @throws ParameterException if an address is invalid
      */
-    public HostAndPort address() {
-        String given = InheritedOptions.find(mixee, PdOption.class, pd -> pd.option);
+    public List<HostAndPort> endpoints() {
+        List<HostAndPort> given = InheritedOptions.find(mixee, PdOption.class, PdOption::given);
         if (given != null) {
-            return parse("--pd", given);
+            return given;
         }
-        String variable = CliEnvironment.of(mixee).variables().getOrDefault(VARIABLE, "");
-        return variable.isEmpty() ? HostAndPort.parse(DEFAULT) : parse(VARIABLE, variable);
+        Map<String, String> environment = CliEnvironment.of(mixee).variables();
+        for (String variable : VARIABLES) {
+            String value = environment.getOrDefault(variable, "");
+            if (!value.isEmpty()) {
+                return parse(variable, value);
+            }
+        }
+        return List.of(HostAndPort.parse(DEFAULT));
     }
 
-    private HostAndPort parse(String source, String text) {
+    /** Returns the {@link #endpoints} separated by commas. */
+    public String text() {
+        return endpoints().stream().map(HostAndPort::toString).collect(Collectors.joining(","));
+    }
+
+    private @Nullable List<HostAndPort> given() {
+        if (endpoints != null && alias != null) {
+            throw new ParameterException(
+                    mixee.commandLine(), "--pd is an alias of --endpoints; give only one of them");
+        }
+        if (endpoints != null) {
+            return parse("--endpoints", endpoints);
+        }
+        return alias == null ? null : parse("--pd", alias);
+    }
+
+    private List<HostAndPort> parse(String source, String text) {
         try {
-            return HostAndPort.parseReachable(text);
+            return PdLocator.split(text).stream().map(HostAndPort::parseReachable).toList();
         } catch (IllegalArgumentException e) {
             throw new ParameterException(
                     mixee.commandLine(), "invalid value for " + source + ": " + e.getMessage(), e);

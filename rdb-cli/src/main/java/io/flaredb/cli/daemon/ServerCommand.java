@@ -4,7 +4,6 @@ import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
@@ -76,7 +75,6 @@ public final class ServerCommand extends DaemonCommand {
     }
 
     private Daemon.Servers start(ServerAddress address, Daemon daemon) {
-        HostAndPort placementDriver = pd.address();
         StoreOptions options =
                 replication.applyTo(
                         StoreOptions.defaults()
@@ -89,7 +87,7 @@ public final class ServerCommand extends DaemonCommand {
                                                 initialReplicas, initialRegions.splitKeys())));
         StoreServer server =
                 StoreServer.start(
-                        dataDir, address, placementDriver, labels.applyTo(options), daemon::fail);
+                        dataDir, address, pd.endpoints(), labels.applyTo(options), daemon::fail);
         StoreIdentity identity = server.node().assignedIdentity();
         return new Daemon.Servers(
                 "flaredb server ready: "
@@ -99,7 +97,7 @@ public final class ServerCommand extends DaemonCommand {
                         + " cluster "
                         + Long.toUnsignedString(identity.clusterId())
                         + " pd "
-                        + placementDriver
+                        + pd.text()
                         + " data "
                         + dataDir,
                 server::close);

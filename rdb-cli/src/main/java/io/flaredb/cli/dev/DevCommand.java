@@ -134,7 +134,11 @@ public final class DevCommand extends DaemonCommand {
             directory.checkStoreExists(pd.hasStores());
             store =
                     StoreServer.start(
-                            directory.onlyStore(), address, pd.address(), options, daemon::fail);
+                            directory.onlyStore(),
+                            address,
+                            List.of(pd.address()),
+                            options,
+                            daemon::fail);
         } catch (RuntimeException e) {
             pd.close();
             throw e;

@@ -174,7 +174,9 @@ class DaemonCommandsTest {
                             path("store"));
             assertThat(run.err())
                     .startsWith("flaredb: ")
-                    .contains("rejected the request", other.ready("cluster"))
+                    .contains(
+                            "belongs to cluster " + other.ready("cluster"),
+                            "but this store belongs to cluster")
                     .hasLineCount(1);
             assertThat(run.exitCode()).isEqualTo(1);
             assertThat(run.out()).isEmpty();

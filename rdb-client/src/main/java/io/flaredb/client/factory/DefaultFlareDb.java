@@ -35,11 +35,11 @@ public final class DefaultFlareDb implements FlareDb {
     private final Tso tso;
     private final Cluster cluster;
 
-    /** Creates a client of the cluster whose placement driver has this address. */
-    public static FlareDb connect(String pdAddress, FlareDbOptions options) {
+    /** Creates a client of the cluster that has these comma-separated endpoints. */
+    public static FlareDb connect(String endpoints, FlareDbOptions options) {
         return open(
                 "flaredb-client-timer",
-                timer -> new RemoteBackend(pdAddress, options.credentials(), timer),
+                timer -> new RemoteBackend(endpoints, options.credentials(), timer),
                 options);
     }
 

@@ -9,23 +9,19 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.retry.AttemptTimeouts;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
-import io.flaredb.client.retry.SingleFlight;
 import io.flaredb.client.spi.ClusterInfoMapper;
 import io.flaredb.client.spi.KvMessageMapper;
 import io.flaredb.client.transport.CallFailedException;
 import io.flaredb.client.transport.ChannelPool;
-import io.flaredb.client.transport.ErrorClassifier;
-import io.flaredb.client.transport.UnaryCall;
-import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.GetRegionRequest;
 import io.flaredb.proto.pd.GetRegionResponse;
 import io.flaredb.proto.pd.ListStoresRequest;
-import io.flaredb.proto.pd.ListStoresResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RemoveStoreRequest;
@@ -40,58 +36,106 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
+import java.util.function.LongFunction;
 
 /** Queries the placement driver for cluster, store and region metadata. Thread-safe. */
 public final class PlacementClient {
     private static final int REGIONS_PER_CALL = 1_000;
 
-    /** A call that fails after this long is treated as timed out. */
-    private static final long UNRESPONSIVE_NANOS = AttemptTimeouts.MIN_NANOS;
-
-    private final HostAndPort address;
-    private final ChannelPool channels;
+    private final PdConnection connection;
     private final RetryLoop retry;
-    private final SingleFlight<Long> clusterIdLookup = new SingleFlight<>();
-    private volatile long clusterId; // 0 until known; may change until it is pinned
 
-    /**
-     * Whether the client has received a route or timestamp, which binds it to one cluster. Until
-     * then the ID may change: a placement driver that starts before its disk is mounted creates a
-     * new, temporary cluster.
-     */
-    private volatile boolean clusterIdPinned;
-
-    public PlacementClient(HostAndPort address, ChannelPool channels, RetryLoop retry) {
-        this.address = address;
-        this.channels = channels;
+    /** Creates the client. It refreshes the members until the channels or the timer are closed. */
+    public PlacementClient(
+            List<HostAndPort> endpoints, ChannelPool channels, RetryLoop retry, Timer timer) {
+        this.connection = new PdConnection(endpoints, channels, timer);
         this.retry = retry;
     }
 
     /** Returns a description of the placement driver for error messages. */
     public String name() {
-        return "placement driver at " + address;
+        return PdConnection.name(connection.locator().lastAddress());
     }
 
     /** Returns the error message for a caller whose deadline passed while it waited for a call. */
     public String describeTimeout() {
-        return name()
-                + " "
-                + (channels.isConnected(address)
-                        ? "has not responded"
-                        : channels.describeUnsent(address));
+        return connection.describeTimeout(connection.locator().lastAddress());
     }
 
-    HostAndPort address() {
-        return address;
+    PdConnection connection() {
+        return connection;
     }
 
     /** Returns the cluster ID, or 0 before the first response. */
     public long cachedClusterId() {
-        return clusterId;
+        return connection.locator().clusterId();
     }
 
     public CompletableFuture<Long> clusterId(Deadline deadline) {
-        return callWithRetry(deadline, this::fetchClusterId);
+        return connection.locator().isBound()
+                ? CompletableFuture.completedFuture(cachedClusterId())
+                : clusterInfo(deadline).thenApply(GetClusterInfoResponse::getClusterId);
+    }
+
+    /** Returns the leader's view of the members or, if no leader responds, another server's. */
+    public CompletableFuture<GetClusterInfoResponse> clusterInfo(Deadline deadline) {
+        return callWithRetry(
+                        deadline,
+                        attempt -> connection.locator().anyServer(attempt.remainingNanos()))
+                .thenApply(server -> server.info());
+    }
+
+    /**
+     * Calls a read-only RPC of the leader, and retries it until a response arrives.
+     *
+     * @param request creates the request from the cluster ID
+     */
+    public <Q, R> CompletableFuture<R> call(
+            MethodDescriptor<Q, R> method, LongFunction<Q> request, Deadline deadline) {
+        return callWithRetry(deadline, attempt -> connection.callLeader(method, request, attempt));
+    }
+
+    /**
+     * Like {@link #call}, for an idempotent RPC that changes metadata. The future fails with {@link
+     * OutcomeUnknownException} if no response arrives although the leader may have received it.
+     *
+     * @param unknownOutcome starts that exception's message, for example "the store may have been
+     *     removed"
+     */
+    public <Q, R> CompletableFuture<R> change(
+            MethodDescriptor<Q, R> method,
+            LongFunction<Q> request,
+            String unknownOutcome,
+            Deadline deadline) {
+        AtomicBoolean maybeApplied = new AtomicBoolean();
+        return callWithRetry(
+                        deadline,
+                        attempt -> {
+                            AtomicBoolean foundLeader = new AtomicBoolean();
+                            LongFunction<Q> tracked =
+                                    cluster -> {
+                                        foundLeader.set(true);
+                                        return request.apply(cluster);
+                                    };
+                            return connection
+                                    .callLeader(method, tracked, attempt)
+                                    .whenComplete((response, error) -> {
+                                        if (error != null
+                                                && foundLeader.get()
+                                                && Futures.unwrap(error).getCause()
+                                                        instanceof CallFailedException failed
+                                                && failed.maybeSent()) {
+                                            maybeApplied.set(true);
+                                        }
+                                    });
+                        })
+                .exceptionally(error -> {
+                    Throwable cause = Futures.unwrap(error);
+                    throw cause instanceof UnavailableException && maybeApplied.get()
+                            ? new OutcomeUnknownException(
+                                    unknownOutcome + ": " + cause.getMessage(), cause)
+                            : new CompletionException(cause);
+                });
     }
 
     /**
@@ -120,36 +164,20 @@ public final class PlacementClient {
                 });
     }
 
-    /** Makes one attempt to fetch the cluster ID, unless it is pinned. */
-    private CompletableFuture<Long> fetchClusterId(Deadline deadline) {
-        if (clusterIdPinned) {
-            return CompletableFuture.completedFuture(clusterId);
-        }
-        return clusterIdLookup.join(
-                () ->
-                        this.<GetClusterInfoRequest, GetClusterInfoResponse>callOnce(
-                                        PlacementDriverGrpc.getGetClusterInfoMethod(),
-                                        GetClusterInfoRequest.getDefaultInstance(),
-                                        deadline)
-                                .thenApply(info -> checkClusterId(info.getClusterId())),
-                deadline,
-                this::describeTimeout);
-    }
-
     /**
      * Makes one attempt to look up the route of a key. Transient failures are {@link
      * RetryableException}s.
      */
     public CompletableFuture<RegionRoute> route(Bytes key, Deadline deadline) {
-        return fetchClusterId(deadline)
-                .thenCompose(cluster ->
-                        callOnce(
-                                PlacementDriverGrpc.getGetRegionMethod(),
+        return connection
+                .callLeader(
+                        PlacementDriverGrpc.getGetRegionMethod(),
+                        cluster ->
                                 GetRegionRequest.newBuilder()
                                         .setClusterId(cluster)
                                         .setKey(KvMessageMapper.toProto(key))
                                         .build(),
-                                deadline))
+                        deadline)
                 .thenApply(this::fromResponse);
     }
 
@@ -164,13 +192,13 @@ public final class PlacementClient {
     }
 
     /**
-     * Binds this client to a cluster permanently.
+     * Binds this client to a cluster permanently, because it has received a route.
      *
      * @throws RequestRejectedException if it is already bound to another cluster
      */
-    synchronized void pinClusterId(long responseClusterId) {
+    private void pinClusterId(long responseClusterId) {
+        connection.locator().bind(responseClusterId);
         checkClusterId(responseClusterId);
-        clusterIdPinned = true;
     }
 
     public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
@@ -179,8 +207,16 @@ public final class PlacementClient {
 
     private CompletableFuture<List<StoreInfo>> storesFrom(
             List<StoreInfo> found, long startStoreId, Deadline deadline) {
-        return callWithRetry(deadline, attemptDeadline -> listStores(startStoreId, attemptDeadline))
+        return call(
+                        PlacementDriverGrpc.getListStoresMethod(),
+                        cluster ->
+                                ListStoresRequest.newBuilder()
+                                        .setClusterId(cluster)
+                                        .setStartStoreId(startStoreId)
+                                        .build(),
+                        deadline)
                 .thenCompose(page -> {
+                    checkClusterId(page.getClusterId());
                     page.getStoresList().stream().map(ClusterInfoMapper::store).forEach(found::add);
                     return page.getNextStoreId() == 0
                             ? CompletableFuture.completedFuture(List.copyOf(found))
@@ -188,61 +224,16 @@ public final class PlacementClient {
                 });
     }
 
-    private CompletableFuture<ListStoresResponse> listStores(long startStoreId, Deadline deadline) {
-        return fetchClusterId(deadline)
-                .thenCompose(cluster ->
-                        callOnce(
-                                PlacementDriverGrpc.getListStoresMethod(),
-                                ListStoresRequest.newBuilder()
-                                        .setClusterId(cluster)
-                                        .setStartStoreId(startStoreId)
-                                        .build(),
-                                deadline))
-                .thenApply(page -> {
-                    checkClusterId(page.getClusterId());
-                    return page;
-                });
-    }
-
-    /** Removes a store. The RPC is idempotent, so it is retried until a response arrives. */
     public CompletableFuture<Void> removeStore(long storeId, Deadline deadline) {
-        AtomicBoolean maybeApplied = new AtomicBoolean();
-        return callWithRetry(
-                        deadline,
-                        attemptDeadline ->
-                                fetchClusterId(attemptDeadline)
-                                        .thenCompose(cluster ->
-                                                removeStore(
-                                                        cluster,
-                                                        storeId,
-                                                        attemptDeadline,
-                                                        maybeApplied)))
-                .exceptionally(error -> {
-                    Throwable cause = Futures.unwrap(error);
-                    throw cause instanceof UnavailableException && maybeApplied.get()
-                            ? new OutcomeUnknownException(
-                                    "the store may have been removed: " + cause.getMessage(), cause)
-                            : new CompletionException(cause);
-                });
-    }
-
-    private CompletableFuture<Void> removeStore(
-            long cluster, long storeId, Deadline deadline, AtomicBoolean maybeApplied) {
-        return callOnce(
+        return change(
                         PlacementDriverGrpc.getRemoveStoreMethod(),
-                        RemoveStoreRequest.newBuilder()
-                                .setClusterId(cluster)
-                                .setStoreId(storeId)
-                                .build(),
+                        cluster ->
+                                RemoveStoreRequest.newBuilder()
+                                        .setClusterId(cluster)
+                                        .setStoreId(storeId)
+                                        .build(),
+                        "the store may have been removed",
                         deadline)
-                .whenComplete((done, error) -> {
-                    if (error != null
-                            && Futures.unwrap(error).getCause()
-                                    instanceof CallFailedException failed
-                            && failed.maybeSent()) {
-                        maybeApplied.set(true);
-                    }
-                })
                 .thenAccept(done -> {});
     }
 
@@ -302,69 +293,28 @@ public final class PlacementClient {
     }
 
     private CompletableFuture<ScanRegionsResponse> scanRegions(Bytes startKey, Deadline deadline) {
-        return fetchClusterId(deadline)
-                .thenCompose(cluster ->
-                        callOnce(
-                                PlacementDriverGrpc.getScanRegionsMethod(),
-                                ScanRegionsRequest.newBuilder()
-                                        .setClusterId(cluster)
-                                        .setStartKey(KvMessageMapper.toProto(startKey))
-                                        .setLimit(REGIONS_PER_CALL)
-                                        .build(),
-                                deadline));
+        return connection.callLeader(
+                PlacementDriverGrpc.getScanRegionsMethod(),
+                cluster ->
+                        ScanRegionsRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setStartKey(KvMessageMapper.toProto(startKey))
+                                .setLimit(REGIONS_PER_CALL)
+                                .build(),
+                deadline);
     }
 
     /**
-     * Checks the cluster ID of a response, or adopts it if no ID is pinned yet.
+     * Returns the cluster ID of a response.
      *
-     * @throws RequestRejectedException if the response is from another cluster
+     * @throws RequestRejectedException if this client is bound to another cluster
      */
-    synchronized long checkClusterId(long responseClusterId) {
-        if (!clusterIdPinned) {
-            clusterId = responseClusterId;
-        }
-        if (responseClusterId != clusterId) {
-            channels.reconnect(address); // that server may have the PD's former IP address
-            throw new RequestRejectedException(
-                    name()
-                            + " belongs to cluster "
-                            + Long.toUnsignedString(responseClusterId)
-                            + ", but this client is bound to cluster "
-                            + Long.toUnsignedString(clusterId));
+    private long checkClusterId(long responseClusterId) {
+        RuntimeException otherCluster =
+                connection.checkClusterId(connection.locator().lastAddress(), responseClusterId);
+        if (otherCluster != null) {
+            throw otherCluster;
         }
         return responseClusterId;
-    }
-
-    /**
-     * Prepares the connection for the next attempt after a call that started at this time has
-     * failed.
-     */
-    void onCallFailed(long startNanos) {
-        if (System.nanoTime() - startNanos > UNRESPONSIVE_NANOS) {
-            channels.reconnect(address);
-        } else {
-            channels.retryConnecting(address);
-        }
-    }
-
-    private <Q, R> CompletableFuture<R> callOnce(
-            MethodDescriptor<Q, R> method, Q request, Deadline deadline) {
-        long startNanos = System.nanoTime();
-        return UnaryCall.start(
-                        channels.channel(address), method, request, deadline.remainingNanos())
-                .result()
-                .handle((response, error) -> {
-                    if (error instanceof CallFailedException failed) {
-                        RuntimeException classified =
-                                ErrorClassifier.ofRead(name(), channels.explain(address, failed));
-                        onCallFailed(startNanos);
-                        if (classified instanceof RequestRejectedException) {
-                            channels.reconnect(
-                                    address); // another server may have the PD's former IP address
-                        }
-                        throw classified;
-                    }
-                    return response;
-                });
     }
 }

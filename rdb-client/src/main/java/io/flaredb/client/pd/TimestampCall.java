@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Calls to {@link #send} must not be concurrent. Any thread may call {@link #cancel}.
  */
 final class TimestampCall implements ClientResponseObserver<GetTsoRequest, GetTsoResponse> {
+    private final String address;
     private final Channel channel;
     private final Listener listener;
     private final SentTracer sentTracer = new SentTracer();
@@ -33,7 +34,8 @@ final class TimestampCall implements ClientResponseObserver<GetTsoRequest, GetTs
         void onClosed(TimestampCall call, CallFailedException failure);
     }
 
-    TimestampCall(Channel channel, Listener listener) {
+    TimestampCall(String address, Channel channel, Listener listener) {
+        this.address = address;
         this.channel = channel;
         this.listener = listener;
     }
@@ -60,6 +62,10 @@ final class TimestampCall implements ClientResponseObserver<GetTsoRequest, GetTs
         }
     }
 
+    String address() {
+        return address;
+    }
+
     SentTracer sentTracer() {
         return sentTracer;
     }
@@ -84,8 +90,13 @@ final class TimestampCall implements ClientResponseObserver<GetTsoRequest, GetTs
 
     @Override
     public void onError(Throwable error) {
+        CallFailedException redirected = CallFailedException.ifRedirected(error);
         listener.onClosed(
-                this, new CallFailedException(Status.fromThrowable(error), sentTracer.maybeSent()));
+                this,
+                redirected != null
+                        ? redirected
+                        : new CallFailedException(
+                                Status.fromThrowable(error), sentTracer.maybeSent()));
     }
 
     @Override

@@ -2,8 +2,8 @@ package io.flaredb.client.pd;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.client.CorruptionException;
-import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.retry.AttemptTimeouts;
 import io.flaredb.client.retry.Backoff;
@@ -11,11 +11,12 @@ import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
 import io.flaredb.client.transport.CallFailedException;
-import io.flaredb.client.transport.ChannelPool;
-import io.flaredb.client.transport.ErrorClassifier;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.client.tso.Tso;
+import io.flaredb.proto.connect.PdLocator;
 import io.flaredb.proto.pd.GetTsoResponse;
+import io.grpc.Status;
+import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -35,6 +36,8 @@ import org.jspecify.annotations.Nullable;
  * per-attempt timeout, it is retried on a new stream and connection, because the old connection may
  * be half-open. Late responses on the old stream are ignored to keep timestamps monotonic.
  *
+ * <p>Every new stream goes to the current leader of the placement driver.
+ *
  * <p>Invariants, guarded by the lock:
  *
  * <ul>
@@ -51,8 +54,7 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
 
     private record Caller(int count, CompletableFuture<TimestampRange> result, Deadline deadline) {}
 
-    private final PlacementClient placement;
-    private final ChannelPool channels;
+    private final PdConnection connection;
     private final Timer timer;
 
     @GuardedBy("this")
@@ -77,6 +79,9 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     private boolean backingOff; // until the timer fires after a failure
 
     @GuardedBy("this")
+    private boolean opening; // while the leader is being located for a new stream
+
+    @GuardedBy("this")
     private boolean distributing;
 
     @GuardedBy("this")
@@ -91,9 +96,8 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     @GuardedBy("this")
     private boolean closed;
 
-    public TimestampStream(PlacementClient placement, ChannelPool channels, Timer timer) {
-        this.placement = placement;
-        this.channels = channels;
+    public TimestampStream(PlacementClient placement, Timer timer) {
+        this.connection = placement.connection();
         this.timer = timer;
     }
 
@@ -124,33 +128,71 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     /** If this is false, the thread that clears the condition sends the next request. */
     @GuardedBy("this")
     private boolean canSend() {
-        return inFlight.isEmpty() && !distributing && !backingOff && !closed;
+        return inFlight.isEmpty() && !distributing && !backingOff && !opening && !closed;
     }
 
     private void sendWaiting() {
         TimestampCall call;
         int count = 0;
+        long openTimeoutNanos = 0;
         synchronized (this) {
             if (!canSend() || waiting.isEmpty()) {
                 return;
             }
-            inFlight = new ArrayList<>();
-            sentNanos = System.nanoTime();
-            while (!waiting.isEmpty() && count + waiting.peek().count() <= Tso.MAX_COUNT) {
-                Caller caller = waiting.remove();
-                inFlight.add(caller);
-                count += caller.count();
-            }
-            if (stream == null) {
-                stream = new TimestampCall(channels.channel(placement.address()), this);
-            }
             call = stream;
+            if (call == null) {
+                opening = true;
+                openTimeoutNanos = attemptTimeoutNanos(waiting.element());
+            } else {
+                inFlight = new ArrayList<>();
+                sentNanos = System.nanoTime();
+                while (!waiting.isEmpty() && count + waiting.peek().count() <= Tso.MAX_COUNT) {
+                    Caller caller = waiting.remove();
+                    inFlight.add(caller);
+                    count += caller.count();
+                }
+            }
         }
-        call.send(count); // exclusive, because a request is now in flight
+        if (call == null) {
+            open(Deadline.after(Duration.ofNanos(openTimeoutNanos)));
+        } else {
+            call.send(count); // exclusive, because a request is now in flight
+        }
+    }
+
+    /** Creates a stream to the leader, and then sends the waiting requests. */
+    @SuppressWarnings("FutureReturnValueIgnored") // the callback handles every outcome
+    private void open(Deadline deadline) {
+        connection
+                .locator()
+                .leader(deadline.remainingNanos())
+                .thenApply(PdLocator.Server::address)
+                .thenApply(address -> new TimestampCall(address, connection.channel(address), this))
+                .whenComplete((call, error) -> {
+                    if (error != null) {
+                        onFailure(null, Futures.unwrap(error), deadline.isExpired());
+                        return;
+                    }
+                    synchronized (this) {
+                        opening = false;
+                        stream = closed ? null : call;
+                    }
+                    sendWaiting();
+                });
     }
 
     @Override
     public void onResponse(TimestampCall call, GetTsoResponse response) {
+        connection.locator().bind(response.getClusterId());
+        RuntimeException otherCluster =
+                connection.checkClusterId(call.address(), response.getClusterId());
+        if (otherCluster != null) { // its timestamps may duplicate earlier ones
+            connection.locator().onFailure(call.address(), null);
+            onFailure(
+                    call, new RetryableException(String.valueOf(otherCluster.getMessage())), false);
+            call.cancel();
+            return;
+        }
         List<Caller> callers;
         RuntimeException error;
         synchronized (this) {
@@ -159,7 +201,7 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
             }
             callers = inFlight;
             inFlight = List.of();
-            error = validate(callers, response);
+            error = validate(call, callers, response);
             if (error == null) {
                 maxTimestamp = response.getFirst() + response.getCount() - 1;
                 backoff = RetryLoop.newBackoff();
@@ -180,18 +222,12 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     }
 
     @GuardedBy("this")
-    private @Nullable RuntimeException validate(List<Caller> callers, GetTsoResponse response) {
-        try {
-            placement.pinClusterId(response.getClusterId());
-        } catch (
-                RequestRejectedException
-                        otherCluster) { // its timestamps may duplicate earlier ones
-            return otherCluster;
-        }
+    private @Nullable RuntimeException validate(
+            TimestampCall call, List<Caller> callers, GetTsoResponse response) {
         int count = callers.stream().mapToInt(Caller::count).sum();
         if (response.getCount() != count || count == 0) {
             return new CorruptionException(
-                    placement.name()
+                    PdConnection.name(call.address())
                             + " received a request for "
                             + count
                             + " timestamps but returned "
@@ -199,7 +235,7 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
         }
         if (Long.compareUnsigned(response.getFirst(), maxTimestamp) <= 0) {
             return new CorruptionException(
-                    placement.name()
+                    PdConnection.name(call.address())
                             + " returned timestamp "
                             + Long.toUnsignedString(response.getFirst())
                             + " after "
@@ -225,9 +261,27 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
 
     @Override
     public void onClosed(TimestampCall call, CallFailedException failure) {
-        RuntimeException error =
-                ErrorClassifier.ofRead(
-                        placement.name(), channels.explain(placement.address(), failure));
+        synchronized (this) {
+            if (call != stream) {
+                return; // cancelled by this class
+            }
+        }
+        RuntimeException error = connection.classify(call.address(), failure);
+        if (failure.status().getCode() == Status.Code.UNIMPLEMENTED) {
+            // Another server has the address. The search decides whether that is permanent.
+            error = new RetryableException(String.valueOf(error.getMessage()));
+        }
+        connection.locator().onFailure(call.address(), failure.redirect());
+        connection.onCallFailed(call.address(), System.nanoTime());
+        onFailure(call, error, false);
+    }
+
+    /**
+     * Retries or fails the callers after a stream has failed.
+     *
+     * @param call null if no leader was found for a new stream
+     */
+    private void onFailure(@Nullable TimestampCall call, Throwable error, boolean timedOut) {
         boolean retryable = error instanceof RetryableException;
         List<Caller> rejected = new ArrayList<>();
         long backoffNanos;
@@ -236,6 +290,10 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
                 return;
             }
             stream = null;
+            opening = false;
+            if (timedOut) {
+                timedOutAttempts++;
+            }
             for (int i = inFlight.size() - 1; i >= 0; i--) {
                 waiting.addFirst(inFlight.get(i));
             }
@@ -261,7 +319,7 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
                 return;
             }
         }
-        channels.retryConnecting(placement.address());
+
         sendWaiting();
     }
 
@@ -352,7 +410,8 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
         scheduleSweep(sweepAfterNanos);
         if (unresponsive != null) {
             unresponsive.cancel();
-            placement.onCallFailed(sinceNanos);
+            connection.locator().onFailure(unresponsive.address(), null);
+            connection.onCallFailed(unresponsive.address(), sinceNanos);
             resumeAfterBackoff();
         }
         for (Caller caller : expired) {
@@ -366,11 +425,16 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
 
     @GuardedBy("this")
     private String timeoutMessage() {
-        if (stream == null || !stream.sentTracer().maybeSent()) {
-            return placement.name() + " " + channels.describeUnsent(placement.address());
+        if (stream == null) {
+            return connection.describeTimeout(connection.locator().lastAddress());
+        }
+        if (!stream.sentTracer().maybeSent()) {
+            return connection.describeUnsent(stream.address());
         }
         String lateSend = stream.sentTracer().describeLateSend();
-        return placement.name() + " " + (lateSend == null ? "has not responded" : lateSend);
+        return PdConnection.name(stream.address())
+                + " "
+                + (lateSend == null ? "has not responded" : lateSend);
     }
 
     /** Fails all pending callers. Idempotent. */

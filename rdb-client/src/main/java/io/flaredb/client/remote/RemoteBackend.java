@@ -27,6 +27,13 @@ import java.util.concurrent.CompletableFuture;
  */
 public final class RemoteBackend implements Backend {
     private final ChannelPool channels;
+
+    /**
+     * A node serves the PD and a store on one port. Separate connections keep large values from
+     * delaying timestamps, and the PD's responses from hiding a stalled store.
+     */
+    private final ChannelPool pdChannels;
+
     private final RetryLoop retry;
     private final PlacementClient placement;
     private final KvSender kv;
@@ -37,16 +44,17 @@ public final class RemoteBackend implements Backend {
     /**
      * Creates the backend. Connections are opened on first use.
      *
-     * @param pdAddress the placement driver's "host:port"
+     * @param endpoints a comma-separated list of "host:port"
      * @param timer must remain open until this backend is closed
-     * @throws InvalidRequestException if the address is malformed
+     * @throws InvalidRequestException if an address is malformed
      */
-    public RemoteBackend(String pdAddress, ChannelCredentials credentials, Timer timer) {
-        HostAndPort address =
-                Addresses.parse(pdAddress); // before creating anything that must be closed
+    public RemoteBackend(String endpoints, ChannelCredentials credentials, Timer timer) {
+        // Parse before creating anything that must be closed.
+        List<HostAndPort> addresses = Addresses.parseList(endpoints);
         this.channels = new ChannelPool(credentials);
+        this.pdChannels = new ChannelPool(channels);
         this.retry = new RetryLoop(timer);
-        this.placement = new PlacementClient(address, channels, retry);
+        this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
         StoreHealth health = new StoreHealth();
         RegionLocator locator = new RegionLocator(placement, health);
         StoreRpcClient stores = new StoreRpcClient(channels, locator, health, timer);
@@ -55,7 +63,7 @@ public final class RemoteBackend implements Backend {
                 new RemoteKvSender(regions, new IdempotentWriter(locator, stores, regions, retry));
         this.admin = new RegionAdmin(locator, regions, stores, retry);
         this.storeAdmin = new StoreAdmin(placement, channels, retry);
-        this.timestamps = new TimestampStream(placement, channels, timer);
+        this.timestamps = new TimestampStream(placement, timer);
     }
 
     @Override
@@ -117,6 +125,7 @@ public final class RemoteBackend implements Backend {
     public void close() {
         retry.close(); // first, so that calls that fail during shutdown are not retried
         timestamps.close();
+        pdChannels.close();
         channels.close();
     }
 }

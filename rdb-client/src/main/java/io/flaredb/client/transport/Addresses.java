@@ -2,8 +2,10 @@ package io.flaredb.client.transport;
 
 import com.google.common.net.HostAndPort;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.proto.connect.PdLocator;
 import java.net.URI;
 import java.net.URISyntaxException;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** Parses {@code host:port} addresses and checks that gRPC can connect to them. */
@@ -35,6 +37,21 @@ public final class Addresses {
                             + " and dots");
         }
         return address;
+    }
+
+    /**
+     * Parses a comma-separated list of addresses.
+     *
+     * @throws InvalidRequestException if an address is invalid or the list is too long
+     */
+    public static List<HostAndPort> parseList(String text) {
+        List<String> addresses;
+        try {
+            addresses = PdLocator.split(text);
+        } catch (IllegalArgumentException e) {
+            throw new InvalidRequestException(String.valueOf(e.getMessage()), e);
+        }
+        return addresses.stream().map(Addresses::parse).toList();
     }
 
     private static InvalidRequestException malformed(String text, @Nullable Throwable cause) {

@@ -1,6 +1,7 @@
 package io.flaredb.client.transport;
 
 import io.flaredb.proto.connect.ConnectFailures;
+import io.flaredb.proto.connect.PdRedirect;
 import io.grpc.Status;
 import org.jspecify.annotations.Nullable;
 
@@ -11,6 +12,7 @@ public final class CallFailedException extends RuntimeException {
     private final transient Status status;
     private final boolean maybeSent;
     private final @Nullable String explanation; // replaces the description of the status
+    private final @Nullable String redirect;
 
     /**
      * Creates the exception.
@@ -22,10 +24,35 @@ public final class CallFailedException extends RuntimeException {
     }
 
     CallFailedException(Status status, boolean maybeSent, @Nullable String explanation) {
+        this(status, maybeSent, explanation, null);
+    }
+
+    private CallFailedException(
+            Status status,
+            boolean maybeSent,
+            @Nullable String explanation,
+            @Nullable String redirect) {
         super(status.toString(), status.getCause(), false, false);
         this.explanation = explanation;
         this.status = status;
         this.maybeSent = maybeSent;
+        this.redirect = redirect;
+    }
+
+    /** Returns the failure of a call that a server redirected to the PD's leader, or else null. */
+    public static @Nullable CallFailedException ifRedirected(Throwable error) {
+        String leader = PdRedirect.leaderIn(Status.trailersFromThrowable(error));
+        if (leader == null) {
+            return null;
+        }
+        String explanation =
+                leader.isEmpty() ? "knows no leader" : "reports that the leader is " + leader;
+        return new CallFailedException(Status.fromThrowable(error), false, explanation, leader);
+    }
+
+    /** Returns the leader that a redirect names, as {@link PdRedirect#leaderIn} does. */
+    public @Nullable String redirect() {
+        return redirect;
     }
 
     public Status status() {
@@ -56,7 +83,7 @@ public final class CallFailedException extends RuntimeException {
 
     /** Returns this failure with the reason why the request was not sent, if it was not. */
     CallFailedException explainedBy(ConnectProgress progress) {
-        if (maybeSent || isBackpressure()) {
+        if (maybeSent || isBackpressure() || redirect != null) {
             return this;
         }
         boolean timedOut =

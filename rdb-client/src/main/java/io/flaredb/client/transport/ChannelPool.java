@@ -48,10 +48,8 @@ public final class ChannelPool implements AutoCloseable {
 
     private static final int LOOPS = Math.min(4, Runtime.getRuntime().availableProcessors());
 
-    @SuppressWarnings("deprecation") // its replacement requires gRPC 1.82
-    private final EventLoopGroup loops =
-            new NioEventLoopGroup(LOOPS, new DefaultThreadFactory("flaredb-client-io", true));
-
+    private final EventLoopGroup loops;
+    private final boolean ownsLoops;
     private final ConcurrentMap<HostAndPort, Connection> connections = new ConcurrentHashMap<>();
     private final ChannelCredentials credentials;
     private final Duration idleTimeout;
@@ -75,9 +73,24 @@ public final class ChannelPool implements AutoCloseable {
     }
 
     /** Creates a pool with a custom idle timeout, for tests. */
+    @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
     ChannelPool(ChannelCredentials credentials, Duration idleTimeout) {
         this.credentials = credentials;
         this.idleTimeout = idleTimeout;
+        this.loops =
+                new NioEventLoopGroup(LOOPS, new DefaultThreadFactory("flaredb-client-io", true));
+        this.ownsLoops = true;
+    }
+
+    /**
+     * Creates a pool with its own connections on the event loops of another pool. It must be closed
+     * before that pool.
+     */
+    public ChannelPool(ChannelPool owner) {
+        this.credentials = owner.credentials;
+        this.idleTimeout = owner.idleTimeout;
+        this.loops = owner.loops;
+        this.ownsLoops = false;
     }
 
     /** Returns the channel to a server. It connects on first use. */
@@ -226,6 +239,10 @@ public final class ChannelPool implements AutoCloseable {
         }
     }
 
+    public boolean isClosed() {
+        return closed;
+    }
+
     /** Fails all calls with UNAVAILABLE. Idempotent. */
     @Override
     public void close() {
@@ -241,6 +258,8 @@ public final class ChannelPool implements AutoCloseable {
         } catch (InterruptedException e) { // the calls have failed; only sockets may remain open
             Thread.currentThread().interrupt();
         }
-        loops.shutdownGracefully(0, CLOSE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+        if (ownsLoops) {
+            loops.shutdownGracefully(0, CLOSE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+        }
     }
 }

@@ -85,6 +85,11 @@ public final class UnaryCall<R> implements StreamObserver<R> {
 
     @Override
     public void onError(Throwable error) {
+        CallFailedException redirected = CallFailedException.ifRedirected(error);
+        if (redirected != null) {
+            result.completeExceptionally(redirected);
+            return;
+        }
         Metadata trailers = Status.trailersFromThrowable(error);
         boolean pushback = trailers != null && trailers.containsKey(RETRY_PUSHBACK);
         Status status = Status.fromThrowable(error);

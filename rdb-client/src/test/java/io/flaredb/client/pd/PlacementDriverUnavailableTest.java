@@ -181,7 +181,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 RetryLoop retry = new RetryLoop(timer)) {
-            PlacementClient driver = driver(channels, retry);
+            PlacementClient driver = driver(channels, retry, timer);
             driver.clusterId(Deadline.after(Duration.ofSeconds(30))).join();
             RegionLocator locator = new RegionLocator(driver, new StoreHealth());
             placement.hangs = () -> true;
@@ -202,7 +202,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 RetryLoop retry = new RetryLoop(timer)) {
-            PlacementClient driver = driver(channels, retry);
+            PlacementClient driver = driver(channels, retry, timer);
             placement.hangs = () -> true;
             var longRunning = driver.clusterId(Deadline.after(Duration.ofDays(1)));
 
@@ -232,8 +232,9 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
         }
     }
 
-    private PlacementClient driver(ChannelPool channels, RetryLoop retry) {
-        return new PlacementClient(Addresses.parse(placementServer.address()), channels, retry);
+    private PlacementClient driver(ChannelPool channels, RetryLoop retry, Timer timer) {
+        return new PlacementClient(
+                Addresses.parseList(placementServer.address()), channels, retry, timer);
     }
 
     @Test
@@ -259,7 +260,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 RetryLoop retry = new RetryLoop(timer)) {
-            PlacementClient driver = driver(channels, retry);
+            PlacementClient driver = driver(channels, retry, timer);
             List<RegionRoute> routes = placement.routes;
             placement.clusterId = 78;
             placement.routes = List.of();
@@ -280,7 +281,7 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
         try (Timer timer = new Timer("test-timer");
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create());
                 RetryLoop retry = new RetryLoop(timer)) {
-            PlacementClient driver = driver(channels, retry);
+            PlacementClient driver = driver(channels, retry, timer);
             driver.routeOfRegion(1, Deadline.after(Duration.ofSeconds(30))).join();
 
             placement.clusterId = 78;

@@ -235,7 +235,8 @@ class TimestampStreamTest extends SingleStoreFixture {
     private TimestampStream stream(ChannelPool channels, Timer timer) {
         HostAndPort address = Addresses.parse(placementServer.address());
         return new TimestampStream(
-                new PlacementClient(address, channels, new RetryLoop(timer)), channels, timer);
+                new PlacementClient(List.of(address), channels, new RetryLoop(timer), timer),
+                timer);
     }
 
     @Test

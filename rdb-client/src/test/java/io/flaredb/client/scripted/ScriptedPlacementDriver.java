@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.proto.connect.PdRedirect;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
@@ -45,6 +46,12 @@ public final class ScriptedPlacementDriver extends PlacementDriverGrpc.Placement
 
     /** Computes the response to a timestamp request, or null to send none. */
     public volatile Function<GetTsoRequest, @Nullable GetTsoResponse> timestamps = this::allocate;
+
+    /** The members, the leader and the responder that this server reports. */
+    public volatile GetClusterInfoResponse membership = GetClusterInfoResponse.getDefaultInstance();
+
+    /** If it is not null, the leader to which this server redirects route lookups. */
+    public volatile @Nullable String redirect;
 
     public final AtomicInteger lookups = new AtomicInteger();
     public final AtomicInteger scans = new AtomicInteger(); // counted after responding
@@ -105,7 +112,7 @@ public final class ScriptedPlacementDriver extends PlacementDriverGrpc.Placement
             GetClusterInfoRequest request, StreamObserver<GetClusterInfoResponse> out) {
         respond(
                 out,
-                GetClusterInfoResponse.newBuilder()
+                membership.toBuilder()
                         .setClusterId(clusterId)
                         .setBootstrapped(!routes.isEmpty())
                         .build());
@@ -114,6 +121,11 @@ public final class ScriptedPlacementDriver extends PlacementDriverGrpc.Placement
     @Override
     public void getRegion(GetRegionRequest request, StreamObserver<GetRegionResponse> out) {
         lookups.incrementAndGet();
+        String leader = redirect;
+        if (leader != null) {
+            out.onError(PdRedirect.to(leader, "not the leader"));
+            return;
+        }
         if (request.getClusterId() != clusterId) {
             out.onError(
                     Status.FAILED_PRECONDITION

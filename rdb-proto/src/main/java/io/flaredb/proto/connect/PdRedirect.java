@@ -1,8 +1,11 @@
 package io.flaredb.proto.connect;
 
+import io.grpc.Channel;
+import io.grpc.ClientInterceptors;
 import io.grpc.Metadata;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import io.grpc.stub.MetadataUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -18,6 +21,14 @@ public final class PdRedirect {
             Metadata.Key.of("flaredb-pd-leader", Metadata.ASCII_STRING_MARSHALLER);
 
     private PdRedirect() {}
+
+    /** Returns a view of a channel whose calls are redirected instead of forwarded. */
+    public static Channel withoutForwarding(Channel channel) {
+        Metadata headers = new Metadata();
+        headers.put(NO_FORWARD, "1");
+        return ClientInterceptors.intercept(
+                channel, MetadataUtils.newAttachHeadersInterceptor(headers));
+    }
 
     /**
      * Returns the error with which a server rejects a call that only the leader can serve.

@@ -28,6 +28,11 @@ public final class PdException extends RuntimeException {
         return new PdException(message, Kind.UNREACHABLE, cause);
     }
 
+    /** PD has no leader, or its response is overdue. Retryable. */
+    public static PdException unreachable(String message) {
+        return new PdException(message, Kind.UNREACHABLE, null);
+    }
+
     /**
      * Another store is registered at this store's address. A joining store may retry, because the
      * other registration may expire. A running store has been replaced.

@@ -42,7 +42,7 @@ abstract class StoreRpcTarget extends RpcTarget {
                 StoreServer.start(
                         dataDirectory.resolve("store"),
                         ANY_PORT,
-                        pd.address(),
+                        List.of(pd.address()),
                         StoreOptions.defaults().withStorage(STORAGE),
                         FuzzHarness::report);
         replicas = currentReplicas();

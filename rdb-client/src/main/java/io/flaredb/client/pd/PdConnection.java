@@ -1,0 +1,216 @@
+package io.flaredb.client.pd;
+
+import com.google.common.net.HostAndPort;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.retry.AttemptTimeouts;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.retry.RetryableException;
+import io.flaredb.client.transport.Addresses;
+import io.flaredb.client.transport.CallFailedException;
+import io.flaredb.client.transport.ChannelPool;
+import io.flaredb.client.transport.ErrorClassifier;
+import io.flaredb.client.transport.UnaryCall;
+import io.flaredb.proto.connect.PdLocator;
+import io.flaredb.proto.connect.PdRedirect;
+import io.flaredb.proto.pd.GetClusterInfoRequest;
+import io.flaredb.proto.pd.GetClusterInfoResponse;
+import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.grpc.Channel;
+import io.grpc.MethodDescriptor;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.LongFunction;
+import org.jspecify.annotations.Nullable;
+
+/** Sends single attempts to the leader of the placement driver, and tracks it. Thread-safe. */
+final class PdConnection implements PdLocator.Transport {
+    /** A call that fails after this long is treated as timed out. */
+    private static final long UNRESPONSIVE_NANOS = AttemptTimeouts.MIN_NANOS;
+
+    private final ChannelPool channels;
+    private final Timer timer;
+    private final PdLocator locator;
+
+    PdConnection(List<HostAndPort> endpoints, ChannelPool channels, Timer timer) {
+        this.channels = channels;
+        this.timer = timer;
+        this.locator = new PdLocator(endpoints.stream().map(HostAndPort::toString).toList(), this);
+        scheduleRefresh();
+    }
+
+    /** A client that has cached its routes sends no other request that would update the members. */
+    private void scheduleRefresh() {
+        timer.after(
+                PdLocator.REFRESH_INTERVAL.toNanos(),
+                () -> {
+                    if (!timer.isClosed() && !channels.isClosed()) {
+                        scheduleRefresh();
+                        locator.refresh();
+                    }
+                });
+    }
+
+    PdLocator locator() {
+        return locator;
+    }
+
+    static String name(String address) {
+        return "placement driver at " + address;
+    }
+
+    Channel channel(String address) {
+        return PdRedirect.withoutForwarding(channels.channel(Addresses.parse(address)));
+    }
+
+    /** Returns the error message for a request whose deadline passed while it waited. */
+    String describeTimeout(String address) {
+        return channels.isConnected(HostAndPort.fromString(address))
+                ? name(address) + " has not responded"
+                : describeUnsent(address);
+    }
+
+    /** Returns the error message for a request that timed out before it was sent. */
+    String describeUnsent(String address) {
+        return name(address) + " " + channels.describeUnsent(HostAndPort.fromString(address));
+    }
+
+    /**
+     * Makes one attempt to call the leader. Transient failures are {@link RetryableException}s.
+     *
+     * @param request creates the request from the cluster ID
+     */
+    <Q, R> CompletableFuture<R> callLeader(
+            MethodDescriptor<Q, R> method, LongFunction<Q> request, Deadline deadline) {
+        return locator.leader(deadline.remainingNanos())
+                .thenCompose(leader ->
+                        call(
+                                        leader.address(),
+                                        method,
+                                        request.apply(leader.info().getClusterId()),
+                                        deadline.remainingNanos())
+                                .exceptionallyCompose(error ->
+                                        onLeaderFailed(
+                                                leader.address(),
+                                                Futures.unwrap(error),
+                                                deadline)));
+    }
+
+    private <R> CompletableFuture<R> onLeaderFailed(
+            String address, Throwable failure, Deadline deadline) {
+        if (failure instanceof RequestRejectedException) {
+            return checkRejection(address, failure, deadline)
+                    .thenCompose(CompletableFuture::failedFuture);
+        }
+        if (failure instanceof RetryableException) {
+            locator.onFailure(
+                    address,
+                    failure.getCause() instanceof CallFailedException failed
+                            ? failed.redirect()
+                            : null);
+        }
+        return CompletableFuture.failedFuture(failure);
+    }
+
+    /**
+     * Returns a retryable failure instead of a rejection that may have come from an unrelated
+     * server, which has taken over the leader's address.
+     */
+    private CompletableFuture<Throwable> checkRejection(
+            String address, Throwable rejection, Deadline deadline) {
+        return locator.search(deadline.remainingNanos())
+                .handle((leader, error) -> {
+                    if (error != null) {
+                        Throwable cause = Futures.unwrap(error);
+                        return isRetryable(cause) ? cause : rejection;
+                    }
+                    return leader.address().equals(address)
+                            ? rejection
+                            : RetryableException.withoutBackoff(
+                                    name(address) + " is no longer the leader");
+                });
+    }
+
+    private <Q, R> CompletableFuture<R> call(
+            String address, MethodDescriptor<Q, R> method, Q request, long timeoutNanos) {
+        long startNanos = System.nanoTime();
+        return UnaryCall.start(channel(address), method, request, timeoutNanos)
+                .result()
+                .handle((response, error) -> {
+                    if (error instanceof CallFailedException failed) {
+                        RuntimeException classified = classify(address, failed);
+                        if (classified instanceof RequestRejectedException) {
+                            reconnect(address); // another server may have the former IP address
+                        } else if (failed.redirect() == null) {
+                            onCallFailed(address, startNanos);
+                        }
+                        throw classified;
+                    }
+                    return response;
+                });
+    }
+
+    /** Converts a failed call into a {@link RetryableException} or an exception of the API. */
+    RuntimeException classify(String address, CallFailedException failed) {
+        return ErrorClassifier.ofRead(
+                name(address), channels.explain(HostAndPort.fromString(address), failed));
+    }
+
+    /** Prepares the connection for the next attempt after a call that started at this time. */
+    void onCallFailed(String address, long startNanos) {
+        if (System.nanoTime() - startNanos > UNRESPONSIVE_NANOS) {
+            reconnect(address);
+        } else {
+            channels.retryConnecting(HostAndPort.fromString(address));
+        }
+    }
+
+    private void reconnect(String address) {
+        channels.reconnect(HostAndPort.fromString(address));
+    }
+
+    /** Returns the failure for a response from another cluster, or null if the ID is right. */
+    @Nullable RuntimeException checkClusterId(String address, long clusterId) {
+        long expected = locator.clusterId();
+        return locator.isBound() && clusterId != expected
+                ? otherCluster(address, clusterId, expected)
+                : null;
+    }
+
+    @Override
+    public CompletableFuture<GetClusterInfoResponse> clusterInfo(
+            String address, long timeoutNanos) {
+        return call(
+                address,
+                PlacementDriverGrpc.getGetClusterInfoMethod(),
+                GetClusterInfoRequest.getDefaultInstance(),
+                timeoutNanos);
+    }
+
+    @Override
+    public RuntimeException noResponse(String address) {
+        return new RetryableException(describeTimeout(address));
+    }
+
+    @Override
+    public RuntimeException otherCluster(String address, long clusterId, long boundClusterId) {
+        reconnect(address); // that server may have the PD's former IP address
+        return new RequestRejectedException(
+                name(address)
+                        + " belongs to cluster "
+                        + Long.toUnsignedString(clusterId)
+                        + ", but this client is bound to cluster "
+                        + Long.toUnsignedString(boundClusterId));
+    }
+
+    @Override
+    public RuntimeException failure(String message, boolean retryable) {
+        return retryable ? new RetryableException(message) : new RequestRejectedException(message);
+    }
+
+    @Override
+    public boolean isRetryable(Throwable failure) {
+        return failure instanceof RetryableException;
+    }
+}
