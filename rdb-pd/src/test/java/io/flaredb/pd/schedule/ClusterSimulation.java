@@ -280,7 +280,7 @@ final class ClusterSimulation {
                 checkNewReplica(region, move.to(), step);
                 check(region.stores().contains(move.from()), "no such replica", step);
                 List<Long> after = without(with(region.stores(), move.to()), move.from());
-                // A store that has just started answers as soon as it has the new replica.
+                // A store that has just started responds as soon as it has the new replica.
                 check(hasMajority(after) || !responds(move.to()), "loss of the majority", step);
                 if (step.scheduler() != SchedulerKind.REPAIR) {
                     check(zoneScore(after) <= zoneScore(region.stores()), "fewer zones", step);
