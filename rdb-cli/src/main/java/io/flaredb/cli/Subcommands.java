@@ -10,6 +10,8 @@ import io.flaredb.cli.dev.DevCommand;
 import io.flaredb.cli.kv.CasCommand;
 import io.flaredb.cli.kv.RawCommand;
 import io.flaredb.cli.kv.TsoCommand;
+import io.flaredb.cli.node.InitCommand;
+import io.flaredb.cli.node.NodeCommand;
 import java.util.List;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -27,6 +29,8 @@ final class Subcommands {
     private static final List<Class<?>> ALL =
             List.of(
                     DevCommand.class,
+                    NodeCommand.class,
+                    InitCommand.class,
                     PdCommand.class,
                     ServerCommand.class,
                     RawCommand.class,

@@ -20,8 +20,8 @@ class UsageTest {
             quoteCharacter = '`',
             textBlock =
 """
-raws                                   | unknown command 'raws'; did you mean raw? Expected one of dev, pd, server
-xyzzy                                  | unknown command 'xyzzy'; expected one of dev, pd, server, raw, cas,
+raws                                   | unknown command 'raws'; did you mean raw? Expected one of dev, node, init, pd, server
+xyzzy                                  | unknown command 'xyzzy'; expected one of dev, node, init, pd, server, raw, cas,
 xyzzy                                  | bench, completion, help (see flaredb --help)
 raw putt k v                           | unknown command 'putt'; did you mean put? Expected one of put, get
 raw                                    | missing command; expected one of put, get, delete, scan
@@ -123,9 +123,15 @@ server --data-dir d --session-ttl 999ms | '999ms' is not a duration between 1s a
 dev --session-ttl 1441m            | '1441m' is not a duration between 1s and 1440m (units: ms, s, m; for example 5s)
 server --data-dir d --election-timeout 5    | '--election-timeout': '5' is not a duration between
 server --data-dir d --snapshot-count 0 | '--snapshot-count': '0' is not an integer between 1 and 1000000000
+node --data-dir=/dev/null              | missing required option: '--join=HOST:PORT,...'
+node --data-dir=/dev/null --join a:1,b | invalid value for --join: address "b" is not host:port
+node --data-dir=/dev/null --join a:1 --listen-addr [::]:1 | is a wildcard address; add --advertise-addr
+pd --data-dir=/dev/null --listen-addr 0.0.0.0:1 | is a wildcard address; add --advertise-addr
+init --pd-members 2                    | '--pd-members': '2' is not 1, 3 or 5
+init --replicas 8                      | '--replicas': '8' is not an integer between 1 and 7
 dev --nodes 0                          | '--nodes': '0' is not an integer between 1 and 7
 dev --nodes 8                          | '--nodes': '8' is not an integer between 1 and 7
-dev --nodes 3 --addr 127.0.0.1:65534   | --addr 127.0.0.1:65534 leaves too few ports for 3 stores
+dev --nodes 3 --addr 127.0.0.1:65534   | address 127.0.0.1:65534 leaves too few ports for 3 nodes
 region                                 | missing command; expected one of list, check-consistency, transfer-leader, add-peer, remove-peer
 region check-consistency first                     | 'first' is not an integer between 0 and 18446744073709551615
 region transfer-leader                 | missing required
@@ -177,7 +183,8 @@ completion csh                         | unexpected argument 'csh'
     void listsCommandsWhenNoneIsGiven() {
         CliRun run = CliRun.flaredb();
         assertThat(run.err())
-                .startsWith("flaredb: missing command; expected one of dev, pd, server");
+                .startsWith(
+                        "flaredb: missing command; expected one of dev, node, init, pd, server");
         assertThat(run.exitCode()).isEqualTo(2);
     }
 

@@ -3,6 +3,7 @@ package io.flaredb.server;
 import com.google.common.collect.Comparators;
 import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.proto.connect.TargetHostCheck;
+import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
@@ -24,6 +25,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -66,7 +68,7 @@ public final class StoreServer implements AutoCloseable {
             Consumer<Throwable> onFatal) {
         this.dataDir = dataDir;
         this.options = options;
-        this.endpoints = endpoints;
+
         this.onFatal =
                 failure -> {
                     // Report first, so that the caller has the failure when join() returns.
@@ -95,7 +97,14 @@ public final class StoreServer implements AutoCloseable {
         address = requested.boundTo(server.address().port());
         addressVerifier = new AddressVerifier(options.environment().channelCredentials());
         server.add(addressVerifier.service());
-        pd = new GrpcPdClient(endpoints, options.environment().channelCredentials());
+        // A node may lead the PD, and behind NAT it may not reach its own advertised address.
+        this.endpoints =
+                options.pdCandidate()
+                        ? Stream.concat(endpoints.stream(), Stream.of(address.local()))
+                                .distinct()
+                                .toList()
+                        : endpoints;
+        pd = new GrpcPdClient(this.endpoints, options.environment().channelCredentials());
     }
 
     /** Starts a store that advertises its listen address. */
@@ -128,7 +137,7 @@ public final class StoreServer implements AutoCloseable {
     /**
      * Opens the data directory and starts listening. The caller must then call {@link #join}.
      *
-     * @param endpoints the PD address
+     * @param endpoints the addresses of nodes or PD members
      * @param otherServices the client services of other components that share the store's port
      * @param onFatal see {@link StoreNode#open}
      * @throws io.flaredb.storage.StorageException if the directory is in use, does not belong to a
@@ -307,6 +316,17 @@ public final class StoreServer implements AutoCloseable {
         return address;
     }
 
+    /**
+     * Returns the PD leader's latest description of the cluster; empty until the store has
+     * registered.
+     */
+    public GetClusterInfoResponse clusterInfo() {
+        GetClusterInfoResponse info = pd.lastLeaderInfo();
+        return info.getClusterId() == node.assignedIdentity().clusterId()
+                ? info
+                : GetClusterInfoResponse.getDefaultInstance();
+    }
+
     /** Returns the gRPC server, to which other components may add services. */
     public RpcServer rpc() {
         return server;
@@ -329,6 +349,15 @@ public final class StoreServer implements AutoCloseable {
      */
     @Override
     public void close() {
+        close(() -> {});
+    }
+
+    /**
+     * Like {@link #close()}, for a server that shares its port.
+     *
+     * @param finishOtherServices ends their streams and requests once no new calls are accepted
+     */
+    public void close(Runnable finishOtherServices) {
         Thread joining = backgroundJoin;
         if (joining != null) {
             joining.interrupt();
@@ -337,6 +366,7 @@ public final class StoreServer implements AutoCloseable {
         node.drain(); // first, so that clients are still redirected to the new leaders
         server.stopAccepting();
         kvService.shutdownStreams();
+        finishOtherServices.run();
         node.close();
         server.close();
         pd.close();

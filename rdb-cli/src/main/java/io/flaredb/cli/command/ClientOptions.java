@@ -66,7 +66,7 @@ public final class ClientOptions {
     }
 
     /** Returns the value of {@code --timeout}, or the default if it is not given. */
-    Duration timeout(Duration defaultValue) {
+    public Duration timeout(Duration defaultValue) {
         return inherited(options -> options.timeout, defaultValue);
     }
 

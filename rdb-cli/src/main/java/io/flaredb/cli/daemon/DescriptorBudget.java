@@ -37,7 +37,10 @@ public record DescriptorBudget(OpenFileLimits files, int openAtStart, int cores,
     public enum Servers {
         PD,
         STORE,
-        PD_AND_STORE
+        /** Each on its own port. */
+        PD_AND_STORE,
+        /** A PD member and a store on one port. */
+        NODE
     }
 
     /** Returns the budget of the running process. Call it before the servers start. */
@@ -100,7 +103,7 @@ public record DescriptorBudget(OpenFileLimits files, int openAtStart, int cores,
                 switch (servers) {
                     case PD -> pd;
                     case STORE -> store;
-                    case PD_AND_STORE -> pd + store;
+                    case PD_AND_STORE, NODE -> pd + store;
                 };
         // For outgoing connections, snapshot files, and the files of flushes and compactions.
         int spare = Math.max(MIN_SPARE_FILES, files.process() / 8);

@@ -26,15 +26,8 @@ public final class InitialRegionsOption {
         return splitKeys == null ? List.of() : splitKeys.keys();
     }
 
-    /** Returns this option as arguments for a child process. */
-    public List<String> arguments() {
-        return splitKeys == null ? List.of() : List.of("--initial-regions=" + splitKeys.text());
-    }
-
-    /**
-     * @param text the option's value on the command line
-     */
-    record SplitKeys(String text, List<Bytes> keys) {}
+    /** Wraps the list, which picocli would otherwise parse itself. */
+    record SplitKeys(List<Bytes> keys) {}
 
     /** Parses {@code KEY,KEY}. A split key cannot contain a comma. */
     static final class SplitKeysConverter implements ITypeConverter<SplitKeys> {
@@ -55,7 +48,7 @@ public final class InitialRegionsOption {
                 }
                 keys.add(key);
             }
-            return new SplitKeys(text, List.copyOf(keys));
+            return new SplitKeys(List.copyOf(keys));
         }
 
         private static Bytes key(String text, String part) {

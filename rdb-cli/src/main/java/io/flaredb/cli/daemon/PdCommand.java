@@ -1,12 +1,12 @@
 package io.flaredb.cli.daemon;
 
-import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.address.ServerAddress;
 import java.nio.file.Path;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -30,27 +30,19 @@ public final class PdCommand extends DaemonCommand {
             description = "Data directory; created if it does not exist.")
     private Path dataDir;
 
-    @Option(
-            names = "--addr",
-            paramLabel = "HOST:PORT",
-            defaultValue = PdOption.DEFAULT,
-            converter = Converters.Address.class,
-            description =
-                    "Address to listen on; port 0 selects a free port. Default: "
-                            + PdOption.DEFAULT
-                            + ".")
-    private HostAndPort address;
+    @Mixin private AddressOptions addressOptions;
 
     @Mixin private StoreDownTimeOption storeDownTime;
 
     @Override
     protected ExitCode serve(CliEnvironment environment) {
+        ServerAddress address = addressOptions.address(PdOption.DEFAULT);
         Daemon daemon = new Daemon();
-        return daemon.run(environment, () -> start(daemon));
+        return daemon.run(environment, () -> start(address, daemon));
     }
 
-    private Daemon.Servers start(Daemon daemon) {
-        warnIfHostNameIsLoopback();
+    private Daemon.Servers start(ServerAddress address, Daemon daemon) {
+        warnIfHostNameIsLoopback(address.listen());
         PlacementDriverServer pd =
                 PlacementDriverServer.start(
                         address,
@@ -61,7 +53,7 @@ public final class PdCommand extends DaemonCommand {
                         daemon::fail);
         return new Daemon.Servers(
                 "flaredb pd ready: "
-                        + pd.address()
+                        + AddressOptions.describe(pd.addresses())
                         + " cluster "
                         + Long.toUnsignedString(pd.clusterId())
                         + " data "
@@ -70,10 +62,10 @@ public final class PdCommand extends DaemonCommand {
     }
 
     /** Debian maps the machine's host name to 127.0.1.1 in /etc/hosts. */
-    private void warnIfHostNameIsLoopback() {
+    private static void warnIfHostNameIsLoopback(HostAndPort address) {
         if (address.isLoopback() && !address.host().matches("localhost|[0-9.:]+")) {
             LOG.warn(
-                    "--addr {} resolves to the loopback address {}; use this machine's IP address"
+                    "listen address {} resolves to the loopback address {}; use this machine's IP address"
                             + " if other machines must reach PD",
                     address,
                     address.resolve().getAddress().getHostAddress());

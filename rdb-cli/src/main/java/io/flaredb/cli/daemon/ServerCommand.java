@@ -58,14 +58,7 @@ public final class ServerCommand extends DaemonCommand {
                     "How long to wait for the PD at startup, from 1ms to 1440m. Default: 30s.")
     private Duration joinTimeout;
 
-    @Option(
-            names = "--unsafe-allow-data-loss",
-            description =
-                    "Start even if the data directory has lost acknowledged writes, for example"
-                            + " after a restore from a backup. Use it only if no other store has"
-                            + " replicas of this store's regions; otherwise keep this directory"
-                            + " and start with a different --data-dir.")
-    private boolean allowDataLoss;
+    @Mixin private DataLossOption dataLoss;
 
     @Override
     protected ExitCode serve(CliEnvironment environment) {
@@ -81,7 +74,7 @@ public final class ServerCommand extends DaemonCommand {
                                 .withEnvironment(serverEnvironment(DescriptorBudget.Servers.STORE))
                                 .withStorage(storageFlags.storage())
                                 .withJoinTimeout(joinTimeout)
-                                .withAllowDataLoss(allowDataLoss)
+                                .withAllowDataLoss(dataLoss.isAllowed())
                                 .withInitialRegions(
                                         new InitialRegions(
                                                 initialReplicas, initialRegions.splitKeys())));

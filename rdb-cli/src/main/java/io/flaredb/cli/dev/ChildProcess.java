@@ -20,22 +20,23 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A placement driver or store process started by {@code flaredb dev}. Its stderr is forwarded with
- * its name before each line.
+ * A node process started by {@code flaredb dev}. Its stderr is forwarded with its name before each
+ * line.
  *
  * <p>Thread-safe.
  */
 final class ChildProcess {
 
     private static final Pattern READY =
-            Pattern.compile("flaredb \\w+ ready: (\\S+)(?: store (\\d+))? .*");
+            Pattern.compile(
+                    "flaredb node ready: (\\S+)(?: listen \\S+)? store (\\d+) cluster (\\d+) .*");
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
 
     /** A process killed by a signal exits with this value plus the signal number. */
     private static final int SIGNAL_BASE = 128;
 
     private final String name;
-    private final String role;
+
     private final Path dataDir;
     private final Process process;
     private final PrintStream err;
@@ -55,9 +56,9 @@ final class ChildProcess {
      * @param process a newly started process
      * @param err receives the process's stderr
      */
-    ChildProcess(String name, String role, Path dataDir, Process process, PrintStream err) {
+    ChildProcess(String name, Path dataDir, Process process, PrintStream err) {
         this.name = name;
-        this.role = role;
+
         this.dataDir = dataDir;
         this.process = process;
         this.err = err;
@@ -145,9 +146,14 @@ final class ChildProcess {
         return process.onExit();
     }
 
-    /** Returns the listen address as "host:port". Blocks until the process is ready. */
+    /** Returns the advertised address as "host:port". Blocks until the process is ready. */
     String address() {
         return readyLine().group(1);
+    }
+
+    /** Returns the cluster ID. Blocks until the process is ready. */
+    String clusterId() {
+        return readyLine().group(3);
     }
 
     private Matcher readyLine() {
@@ -162,15 +168,10 @@ final class ChildProcess {
         return process.pid();
     }
 
-    /** Returns the role, store ID, address, process ID and data directory as a table row. */
+    /** Returns the name, store ID, address, process ID and data directory as a table row. */
     List<String> row() {
-        String store = readyLine().group(2);
         return List.of(
-                role,
-                store == null ? "-" : store,
-                address(),
-                Long.toString(pid()),
-                dataDir.toString());
+                name, readyLine().group(2), address(), Long.toString(pid()), dataDir.toString());
     }
 
     /** Suppresses the diagnostic that is printed when the process exits unexpectedly. */

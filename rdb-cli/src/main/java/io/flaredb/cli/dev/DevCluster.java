@@ -3,31 +3,25 @@ package io.flaredb.cli.dev;
 import io.flaredb.cli.daemon.ParentProcessMonitor;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
-import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Table;
-import io.flaredb.client.FlareDb;
-import io.flaredb.client.FlareDbException;
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.address.ServerAddress;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.locks.LockSupport;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.stream.Collectors;
-import org.slf4j.LoggerFactory;
 
 /**
- * The processes of {@code flaredb dev --nodes N}: a placement driver and its stores. Each uses the
- * JVM, class path and JVM flags of this process, and exits when this process does.
+ * The processes of {@code flaredb dev --nodes N}: one for each node. Each uses the JVM, class path
+ * and JVM flags of this process, and exits when this process does.
  *
  * <p>Not thread-safe. Methods that wait throw {@link CancellationException} if the thread is
  * interrupted.
@@ -36,80 +30,32 @@ final class DevCluster implements AutoCloseable {
     /** A string, because a class literal would make the packages cyclic. */
     private static final String MAIN_CLASS = "io.flaredb.cli.Main";
 
-    private static final Pattern CLUSTER = Pattern.compile(" cluster (\\d+) ");
-
-    private static final Duration REGISTRATION_TIMEOUT = Duration.ofSeconds(20);
-    private static final long POLL_INTERVAL_NANOS = 20_000_000;
-
     private final CliEnvironment environment;
-    private final List<String> commonArguments;
-    private final List<ChildProcess> stores = new ArrayList<>();
-    private final ChildProcess pd;
+    private final List<ChildProcess> nodes = new ArrayList<>();
 
-    /**
-     * Starts the placement driver and waits until it is ready.
-     *
-     * @param commonArguments the arguments for the placement driver and every store
-     * @throws CommandException with the placement driver's exit code if it fails to start
-     */
-    DevCluster(
-            CliEnvironment environment,
-            HostAndPort address,
-            Path dataDir,
-            List<String> pdArguments,
-            List<String> commonArguments) {
+    DevCluster(CliEnvironment environment) {
         this.environment = environment;
-        this.commonArguments = commonArguments;
-        pd = start("pd", "pd", address, dataDir, pdArguments);
-        try {
-            awaitReady(pd.ready());
-        } catch (RuntimeException e) {
-            close();
-            throw e;
-        }
     }
 
-    /**
-     * Starts a store and waits until it has registered with PD, or until any store exits.
-     *
-     * <p>PD assigns IDs in registration order, so waiting ensures that store n of a new cluster
-     * uses the directory store-n.
-     */
-    void startStore(HostAndPort address, Path dataDir, List<String> arguments) {
-        List<String> all = new ArrayList<>(arguments);
-        all.add("--pd=" + pd.address());
-        ChildProcess store = start("store-" + (stores.size() + 1), "server", address, dataDir, all);
-        stores.add(store);
-        try (FlareDb db = FlareDb.connect(pd.address().toString())) {
-            long deadlineNanos = System.nanoTime() + REGISTRATION_TIMEOUT.toNanos();
-            while (stores.stream().noneMatch(each -> each.exited().isDone())
-                    && System.nanoTime() - deadlineNanos < 0
-                    && db.cluster().stores().size() < stores.size()) {
-                LockSupport.parkNanos(POLL_INTERVAL_NANOS);
-            }
-        } catch (FlareDbException e) {
-            // awaitStores reports the failure of PD or the store.
-            LoggerFactory.getLogger(DevCluster.class).debug("not waiting for {}", store, e);
-        }
-        if (Thread.interrupted()) {
-            throw interrupted();
-        }
-    }
-
-    private ChildProcess start(
-            String name, String role, HostAndPort address, Path dataDir, List<String> arguments) {
+    /** Starts the next node without waiting for it. */
+    void startNode(ServerAddress address, Path dataDir, List<String> arguments) {
         List<String> command = javaCommand();
-        command.add(role);
+        command.add("node");
         command.add(ParentProcessMonitor.OPTION);
-        command.add("--addr=" + address);
+        command.add("--listen-addr=" + address.listen());
+        command.add("--advertise-addr=" + address.advertised());
         command.add("--data-dir=" + dataDir);
-        command.addAll(commonArguments);
         command.addAll(arguments);
         ProcessBuilder builder = new ProcessBuilder(command);
         // The JVM flags on the command line already include these.
         builder.environment().keySet().removeAll(List.of("JDK_JAVA_OPTIONS", "JAVA_TOOL_OPTIONS"));
         try {
-            return new ChildProcess(name, role, dataDir, builder.start(), environment.err());
+            nodes.add(
+                    new ChildProcess(
+                            "node-" + (nodes.size() + 1),
+                            dataDir,
+                            builder.start(),
+                            environment.err()));
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -132,29 +78,31 @@ final class DevCluster implements AutoCloseable {
     }
 
     /**
-     * Waits until all stores are ready.
+     * Runs {@code init} on another thread, and waits until it has returned and all nodes are ready.
      *
-     * @throws CommandException with the store's exit code if one fails to start
+     * @throws CommandException with the exit code of the first node that fails to start
      */
-    void awaitStores() {
+    void awaitNodes(Runnable init) {
         CompletableFuture<Void> all = new CompletableFuture<>();
-        List<CompletableFuture<String>> ready = stores.stream().map(ChildProcess::ready).toList();
-        ready.forEach(each -> each.exceptionally(failure -> failed(all, failure)));
-        pd.exited()
-                .thenRun(() ->
-                        failed(
-                                all,
-                                new CommandException(
-                                        ExitCode.FAILED,
-                                        "pd: exited before the stores were ready")));
-        CompletableFuture.allOf(ready.toArray(CompletableFuture[]::new))
+        ExecutorService initThread = Executors.newVirtualThreadPerTaskExecutor();
+        List<CompletableFuture<?>> steps = new ArrayList<>();
+        nodes.forEach(node -> steps.add(node.ready()));
+        steps.add(CompletableFuture.runAsync(init, initThread));
+        for (CompletableFuture<?> step : steps) {
+            var _ =
+                    step.whenComplete((_, failure) -> {
+                        if (failure != null) {
+                            all.completeExceptionally(failure);
+                        }
+                    });
+        }
+        CompletableFuture.allOf(steps.toArray(CompletableFuture[]::new))
                 .thenRun(() -> all.complete(null));
-        awaitReady(all);
-    }
-
-    private static String failed(CompletableFuture<Void> all, Throwable failure) {
-        all.completeExceptionally(failure);
-        return "";
+        try {
+            awaitReady(all);
+        } finally {
+            initThread.shutdownNow();
+        }
     }
 
     private static void awaitReady(CompletableFuture<?> ready) {
@@ -176,41 +124,29 @@ final class DevCluster implements AutoCloseable {
 
     /** Returns a future that completes when all processes have exited. */
     CompletableFuture<Void> exited() {
-        List<CompletableFuture<?>> all = new ArrayList<>();
-        all.add(pd.exited());
-        stores.forEach(store -> all.add(store.exited()));
-        return CompletableFuture.allOf(all.toArray(CompletableFuture[]::new));
+        return CompletableFuture.allOf(
+                nodes.stream().map(ChildProcess::exited).toArray(CompletableFuture[]::new));
     }
 
     /** Returns the lines of a table of all processes. */
     List<String> table() {
-        Table table = new Table("ROLE", "STORE", "ADDRESS", "PID", "DATA");
-        table.add(pd.row());
-        stores.forEach(store -> table.add(store.row()));
+        Table table = new Table("NODE", "STORE", "ADDRESS", "PID", "DATA");
+        nodes.forEach(node -> table.add(node.row()));
         return table.lines();
     }
 
     /** Returns the addresses and the cluster ID in the format of the ready line. */
     String readyLineFields() {
-        Matcher cluster = CLUSTER.matcher(pd.ready().join());
-        if (!cluster.find()) {
-            throw new IllegalStateException("not PD's ready line: " + pd.ready().join());
-        }
-        return "pd "
-                + pd.address()
-                + " stores "
-                + stores.stream().map(ChildProcess::address).collect(Collectors.joining(","))
+        return "endpoints "
+                + nodes.stream().map(ChildProcess::address).collect(Collectors.joining(","))
                 + " cluster "
-                + cluster.group(1);
+                + nodes.getFirst().clusterId();
     }
 
-    /** Stops all processes and waits for them. The stores stop first, because they need PD. */
+    /** Stops all processes and waits for them. */
     @Override
     public void close() {
-        pd.expectExit(); // a signal to the process group may reach PD first
-        stores.forEach(ChildProcess::requestStop);
-        stores.forEach(ChildProcess::awaitStopped);
-        pd.requestStop();
-        pd.awaitStopped();
+        nodes.forEach(ChildProcess::requestStop);
+        nodes.forEach(ChildProcess::awaitStopped);
     }
 }

@@ -2,6 +2,7 @@ package io.flaredb.cli.dev;
 
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.daemon.AddressOptions;
 import io.flaredb.cli.daemon.Daemon;
 import io.flaredb.cli.daemon.DaemonCommand;
 import io.flaredb.cli.daemon.DescriptorBudget;
@@ -10,18 +11,24 @@ import io.flaredb.cli.daemon.ReplicationOptions;
 import io.flaredb.cli.daemon.ServerCommand;
 import io.flaredb.cli.daemon.StorageFlags;
 import io.flaredb.cli.daemon.StoreDownTimeOption;
+import io.flaredb.cli.node.InitClient;
+import io.flaredb.cli.node.InitCommand;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -32,13 +39,12 @@ import picocli.CommandLine.ParameterException;
         name = "dev",
         description = {
             "Run a local cluster for development: the placement driver and one store in a single"
-                    + " process, or several stores with --nodes."
+                    + " process, or several nodes with --nodes."
         })
 public final class DevCommand extends DaemonCommand {
     private static final String DEFAULT_DATA_DIR = "flaredb-data";
     static final int MAX_NODES = 7;
-    private static final int MAX_REPLICAS = 3;
-    private static final int MAX_PORT = 65_535;
+    private static final Duration INIT_TIMEOUT = Duration.ofMinutes(2);
 
     @Option(
             names = "--nodes",
@@ -46,8 +52,7 @@ public final class DevCommand extends DaemonCommand {
             defaultValue = "1",
             converter = Nodes.class,
             description =
-                    "Number of stores, from 1 to 7. With more than one, the PD and each store run as"
-                            + " separate processes, and each region has up to 3 replicas. Default: 1.")
+                    "Number of nodes, from 1 to 7. With more than one, each runs as a separate process, on consecutive ports from 2379 by default, and each region has up to 3 replicas. Default: 1.")
     private int nodes;
 
     @Option(
@@ -63,26 +68,14 @@ public final class DevCommand extends DaemonCommand {
     @Option(
             names = "--pd-addr",
             paramLabel = "HOST:PORT",
-            defaultValue = PdOption.DEFAULT,
             converter = Converters.Address.class,
             description =
-                    "Address of the PD, which clients connect to; port 0 selects a free port. Default: "
+                    "Listen address of the PD, or with --nodes of the first node, which clients connect to; port 0 selects a free port. Default: "
                             + PdOption.DEFAULT
                             + ".")
-    private HostAndPort pdAddress;
+    private @Nullable HostAndPort pdAddress;
 
-    @Option(
-            names = "--addr",
-            paramLabel = "HOST:PORT",
-            defaultValue = ServerCommand.DEFAULT_ADDRESS,
-            converter = Converters.AdvertisedAddress.class,
-            description =
-                    "Address of the first store; further stores use the following ports. It is"
-                            + " advertised to clients, so it cannot be 0.0.0.0. Port 0 selects free"
-                            + " ports. Default: "
-                            + ServerCommand.DEFAULT_ADDRESS
-                            + ".")
-    private HostAndPort address;
+    @Mixin private AddressOptions addressOptions;
 
     @Mixin private StorageFlags storageFlags;
     @Mixin private InitialRegionsOption initialRegions;
@@ -94,26 +87,20 @@ public final class DevCommand extends DaemonCommand {
     protected ExitCode serve(CliEnvironment environment) {
         DevDirectory directory = new DevDirectory(dataDir);
         if (nodes == 1) {
+            ServerAddress address = addressOptions.address(ServerCommand.DEFAULT_ADDRESS);
             directory.checkSingleProcessLayout();
             Daemon daemon = new Daemon();
-            return daemon.run(environment, () -> startInThisProcess(directory, daemon));
+            return daemon.run(environment, () -> startInThisProcess(address, directory, daemon));
         }
-        if (address.port() + nodes - 1 > MAX_PORT) {
-            throw new ParameterException(
-                    spec.commandLine(),
-                    "--addr "
-                            + address
-                            + " leaves too few ports for "
-                            + nodes
-                            + " stores; the highest port is "
-                            + MAX_PORT);
-        }
+        List<ServerAddress> addresses = nodeAddresses();
         directory.checkMultiProcessLayout(nodes);
         Daemon daemon = new Daemon();
-        return daemon.run(environment, () -> startProcesses(environment, directory, daemon));
+        return daemon.run(
+                environment, () -> startProcesses(environment, addresses, directory, daemon));
     }
 
-    private Daemon.Servers startInThisProcess(DevDirectory directory, Daemon daemon) {
+    private Daemon.Servers startInThisProcess(
+            ServerAddress address, DevDirectory directory, Daemon daemon) {
         ServerEnvironment environment = serverEnvironment(DescriptorBudget.Servers.PD_AND_STORE);
         StoreOptions options =
                 replication.applyTo(
@@ -125,7 +112,7 @@ public final class DevCommand extends DaemonCommand {
                                         new InitialRegions(1, initialRegions.splitKeys())));
         PlacementDriverServer pd =
                 PlacementDriverServer.start(
-                        pdAddress,
+                        pdAddress(address),
                         directory.pd(),
                         storeDownTime.applyTo(PdOptions.defaults()).withEnvironment(environment),
                         daemon::fail);
@@ -136,7 +123,7 @@ public final class DevCommand extends DaemonCommand {
                     StoreServer.start(
                             directory.onlyStore(),
                             address,
-                            List.of(pd.address()),
+                            List.of(pd.addresses().local()),
                             options,
                             daemon::fail);
         } catch (RuntimeException e) {
@@ -158,20 +145,60 @@ public final class DevCommand extends DaemonCommand {
                 });
     }
 
+    /** Returns the addresses of the PD. On all interfaces, it advertises the host of the store. */
+    private ServerAddress pdAddress(ServerAddress store) {
+        HostAndPort listen = pdAddress;
+        if (listen == null) {
+            listen = HostAndPort.parse(PdOption.DEFAULT);
+            if (store.listen().isWildcard()) {
+                listen = store.listen().withPort(listen.port());
+            }
+        }
+        return listen.isWildcard()
+                ? new ServerAddress(listen, store.advertised().withPort(listen.port()))
+                : ServerAddress.of(listen);
+    }
+
+    /**
+     * With both --pd-addr and another address option, the latter applies from the second node on.
+     */
+    private List<ServerAddress> nodeAddresses() {
+        ServerAddress given = addressOptions.address(PdOption.DEFAULT);
+        DevAddresses addresses = new DevAddresses();
+        try {
+            if (pdAddress != null && addressOptions.isGiven()) {
+                addresses.add(pdAddress(given), 1);
+                addresses.add(given, nodes - 1);
+            } else {
+                addresses.add(pdAddress != null ? pdAddress(given) : given, nodes);
+            }
+        } catch (IllegalArgumentException e) {
+            throw new ParameterException(spec.commandLine(), e.getMessage(), e);
+        }
+        return addresses.all();
+    }
+
     private Daemon.Servers startProcesses(
-            CliEnvironment environment, DevDirectory directory, Daemon daemon) {
-        DevCluster cluster =
-                new DevCluster(
-                        environment,
-                        pdAddress,
-                        directory.pd(),
-                        storeDownTime.arguments(),
-                        arguments(environment));
+            CliEnvironment environment,
+            List<ServerAddress> addresses,
+            DevDirectory directory,
+            Daemon daemon) {
+        List<String> arguments = nodeArguments(environment, addresses);
+        int replicas = Math.min(nodes, InitCommand.DEFAULT_REPLICAS);
+        int pdMembers = replicas == InitCommand.DEFAULT_REPLICAS ? replicas : 1;
+        InitClient init =
+                new InitClient(
+                        addresses.stream().map(ServerAddress::local).toList(),
+                        INIT_TIMEOUT,
+                        _ -> {});
+        DevCluster cluster = new DevCluster(environment);
         try {
             for (int i = 0; i < nodes; i++) {
-                cluster.startStore(storeAddress(i), directory.store(i + 1), storeArguments());
+                cluster.startNode(addresses.get(i), directory.node(i + 1), arguments);
             }
-            cluster.awaitStores();
+            cluster.awaitNodes(() ->
+                    init.initIfNew(
+                            new InitialRegions(replicas, initialRegions.splitKeys()), pdMembers));
         } catch (RuntimeException e) {
             cluster.close();
             throw e;
@@ -184,15 +211,15 @@ public final class DevCommand extends DaemonCommand {
                 cluster::close);
     }
 
-    private HostAndPort storeAddress(int index) {
-        return address.port() == 0 ? address : address.withPort(address.port() + index);
-    }
-
-    private List<String> storeArguments() {
-        List<String> arguments = new ArrayList<>();
-        arguments.add("--initial-replicas=" + Math.min(nodes, MAX_REPLICAS));
+    private List<String> nodeArguments(CliEnvironment environment, List<ServerAddress> addresses) {
+        List<String> arguments = new ArrayList<>(arguments(environment));
+        arguments.add(
+                addresses.stream()
+                        .map(address -> address.advertised().toString())
+                        .collect(Collectors.joining(",", "--join=", "")));
+        arguments.add("--replace"); // lets a user try the loss of a disk by deleting a directory
         arguments.addAll(storageFlags.arguments());
-        arguments.addAll(initialRegions.arguments());
+
         arguments.addAll(replication.arguments());
         return arguments;
     }

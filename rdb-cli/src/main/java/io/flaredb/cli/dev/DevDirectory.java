@@ -10,9 +10,9 @@ import java.nio.file.Path;
 /**
  * The data directory of {@code flaredb dev}.
  *
- * <p>It contains {@code pd}, and either {@code store} (single process) or {@code store-1}, {@code
- * store-2} and so on (with {@code --nodes}). Starting with the other layout is rejected, because
- * the existing data would not be found.
+ * <p>It contains either {@code pd} and {@code store} (single process), or {@code node-1}, {@code
+ * node-2} and so on (with {@code --nodes}). Starting with the other layout is rejected, because the
+ * existing data would not be found.
  */
 record DevDirectory(Path path) {
     Path pd() {
@@ -26,46 +26,39 @@ record DevDirectory(Path path) {
     /**
      * @param number starts at 1
      */
-    Path store(int number) {
-        return path.resolve("store-" + number);
+    Path node(int number) {
+        return path.resolve("node-" + number);
     }
 
     /**
      * Checks that the directory can be used without {@code --nodes}.
      *
-     * @throws CommandException if it belongs to several stores, or to a standalone PD or store
+     * @throws CommandException if it belongs to several nodes, or to a standalone PD or store
      * @throws DataDirectoryUnusableException if it contains unrelated files
      */
     void checkSingleProcessLayout() {
         checkForForeignFiles();
-        int stores = stores();
-        if (stores > 0) {
-            int nodes = Math.max(2, stores); // a failed start may leave only store-1
-            throw unusable(
-                    "belongs to a cluster of " + nodes + " stores; start it with --nodes " + nodes);
+        int existing = nodes();
+        if (existing > 0) {
+            throw needsNodes(Math.max(2, existing)); // a failed start may leave only node-1
         }
     }
 
     /**
      * Checks that the directory can be used with {@code --nodes}.
      *
-     * @param nodes the number of stores to run, which may exceed the previous number
-     * @throws CommandException if it belongs to a single-process cluster, to more stores, or to a
+     * @param nodes the number of nodes to run, which may exceed the previous number
+     * @throws CommandException if it belongs to a single-process cluster, to more nodes, or to a
      *     standalone PD or store
      * @throws DataDirectoryUnusableException if it contains unrelated files
      */
     void checkMultiProcessLayout(int nodes) {
         checkForForeignFiles();
-        if (Files.exists(onlyStore())) {
+        if (Files.exists(onlyStore()) || Files.exists(pd())) {
             throw unusable("belongs to a single-process cluster; start it without --nodes");
         }
-        int stores = stores();
-        if (stores > nodes) {
-            throw unusable(
-                    "belongs to a cluster of "
-                            + stores
-                            + " stores; start it with --nodes "
-                            + stores);
+        if (nodes() > nodes) {
+            throw needsNodes(nodes());
         }
     }
 
@@ -89,22 +82,31 @@ record DevDirectory(Path path) {
                     "belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb"
                             + " server'");
         }
-        boolean hasLayout = Files.exists(pd()) || Files.exists(onlyStore()) || stores() > 0;
+        if (Files.exists(path.resolve("store-1"))) {
+            throw unusable(
+                    "was created by --nodes of an earlier release; start its subdirectories with 'flaredb pd' and 'flaredb server'");
+        }
+        boolean hasLayout = Files.exists(pd()) || Files.exists(onlyStore()) || nodes() > 0;
         if (!hasLayout && Files.isDirectory(path)) {
             DataDirectory.rejectForeignFiles(path);
         }
     }
 
     /**
-     * Returns the highest store number. Gaps are allowed: a store whose directory was lost starts
+     * Returns the highest node number. Gaps are allowed: a node whose directory was lost starts
      * empty.
      */
-    private int stores() {
+    private int nodes() {
         int number = DevCommand.MAX_NODES;
-        while (number > 0 && !Files.exists(store(number))) {
+        while (number > 0 && !Files.exists(node(number))) {
             number--;
         }
         return number;
+    }
+
+    private CommandException needsNodes(int nodes) {
+        return unusable(
+                "belongs to a cluster of " + nodes + " nodes; start it with --nodes " + nodes);
     }
 
     private CommandException unusable(String reason) {

@@ -336,16 +336,16 @@ class DaemonCommandsTest {
                 "--data-dir",
                 path("one"));
         for (int i = 1; i <= 3; i++) {
-            Files.createDirectories(directory.resolve("three/store-" + i));
+            Files.createDirectories(directory.resolve("three/node-" + i));
         }
         String message =
                 "data directory "
                         + path("three")
-                        + " belongs to a cluster of 3 stores; start it with --nodes 3, or use"
+                        + " belongs to a cluster of 3 nodes; start it with --nodes 3, or use"
                         + " another --data-dir";
         assertRejected(message, "dev", "--data-dir", path("three"));
         assertRejected(message, "dev", "--nodes", "2", "--data-dir", path("three"));
-        Files.delete(directory.resolve("three/store-1")); // only one store is lost
+        Files.delete(directory.resolve("three/node-1")); // only one store is lost
         assertRejected(message, "dev", "--data-dir", path("three"));
         assertRejected(message, "dev", "--nodes", "2", "--data-dir", path("three"));
     }

@@ -25,8 +25,7 @@ class ChildProcessTest {
                 new PrintStream(OutputStream.nullOutputStream(), false, StandardCharsets.UTF_8);
         ChildProcess child =
                 new ChildProcess(
-                        "store-1",
-                        "server",
+                        "node-1",
                         Path.of("data"),
                         new ProcessBuilder("sh", "-c", "exit " + status).start(),
                         nowhere);
@@ -37,6 +36,6 @@ class ChildProcessTest {
                 .isInstanceOfSatisfying(
                         CommandException.class,
                         exited -> assertThat(exited.exitCode()).isEqualTo(expected))
-                .hasMessage("store-1: exited with code " + status + " before it was ready");
+                .hasMessage("node-1: exited with code " + status + " before it was ready");
     }
 }

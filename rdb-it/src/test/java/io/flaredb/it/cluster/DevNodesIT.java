@@ -26,9 +26,9 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Tests {@code flaredb dev --nodes 3}, which starts a multi-process cluster with one command. */
 class DevNodesIT {
-    /** A row of the process table: role, store ID, address, PID and data directory. */
+    /** A row of the process table: node, store ID, address, PID and data directory. */
     private static final Pattern ROW =
-            Pattern.compile("(?m)^(pd|server) +(-|\\d+) +(\\S+:\\d+) +(\\d+) +(\\S+)$");
+            Pattern.compile("(?m)^(node-\\d) +(\\d+) +(\\S+:\\d+) +(\\d+) +(\\S+)$");
 
     private static final Bytes KEY = Bytes.utf8("k");
 
@@ -41,35 +41,37 @@ class DevNodesIT {
             List<MatchResult> rows = rows(dev);
             assertThat(rows)
                     .extracting(row -> row.group(1))
-                    .containsExactly("pd", "server", "server", "server");
+                    .containsExactly("node-1", "node-2", "node-3");
             assertThat(rows)
                     .extracting(row -> row.group(5))
-                    .containsExactly(data("pd"), data("store-1"), data("store-2"), data("store-3"));
-            assertThat(rows).extracting(row -> row.group(2)).containsExactly("-", "1", "2", "3");
-            assertThat(ready.after("pd")).isEqualTo(rows.getFirst().group(3));
-            assertThat(ready.after("stores").split(","))
+                    .containsExactly(data("node-1"), data("node-2"), data("node-3"));
+            assertThat(rows)
+                    .extracting(row -> row.group(2))
+                    .containsExactlyInAnyOrder("1", "2", "3");
+
+            assertThat(ready.after("endpoints").split(","))
                     .containsExactly(
-                            rows.get(1).group(3), rows.get(2).group(3), rows.get(3).group(3));
+                            rows.get(0).group(3), rows.get(1).group(3), rows.get(2).group(3));
             List<ProcessHandle> processes = processes(rows);
-            assertThat(processes).hasSize(4).allMatch(ProcessHandle::isAlive);
+            assertThat(processes).hasSize(3).allMatch(ProcessHandle::isAlive);
             try (FlareDb db = connect(ready)) {
                 assertThat(db.cluster().regions())
                         .hasSize(3)
                         .allSatisfy(region -> assertThat(region.peerStoreIds()).hasSize(3));
                 db.raw().put(KEY, Bytes.utf8("before"));
 
-                processes.get(2).destroyForcibly();
+                processes.get(1).destroyForcibly();
 
                 // The first put may have been in flight when its leader was killed.
                 await().atMost(FlareProcess.DEADLINE)
                         .ignoreExceptionsInstanceOf(OutcomeUnknownException.class)
                         .untilAsserted(() -> db.raw().put(KEY, Bytes.utf8("after")));
                 assertThat(db.raw().get(KEY)).contains(Bytes.utf8("after"));
-                dev.awaitStderr("store-2 (pid ");
+                dev.awaitStderr("node-2 (pid ");
                 assertThat(dev.stderr())
                         .contains(
-                                "flaredb: store-2 (pid "
-                                        + processes.get(2).pid()
+                                "flaredb: node-2 (pid "
+                                        + processes.get(1).pid()
                                         + ") was terminated by signal 9");
             }
 
@@ -143,12 +145,12 @@ class DevNodesIT {
             assertThat(dev.exitCode()).as(dev.toString()).isEqualTo(1);
             assertThat(dev.errorLine())
                     .isEqualTo(
-                            "flaredb: store-1: cannot listen on "
+                            "flaredb: node-2: cannot listen on "
                                     + taken
                                     + ": the address is already in use");
             assertThat(dev.stdout()).isEmpty();
         }
-        try (ServerSocket free = new ServerSocket()) { // binding succeeds only if the PD has exited
+        try (ServerSocket free = new ServerSocket()) { // binding succeeds only if node-1 has exited
             free.bind(
                     new java.net.InetSocketAddress(
                             "127.0.0.1", Integer.parseInt(pdAddress.split(":")[1])));
@@ -174,7 +176,8 @@ class DevNodesIT {
 
     private static FlareDb connect(ReadyLine ready) {
         return FlareDb.connect(
-                ready.after("pd"), FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(20)));
+                ready.after("endpoints"),
+                FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(20)));
     }
 
     private static List<MatchResult> rows(FlareProcess dev) {

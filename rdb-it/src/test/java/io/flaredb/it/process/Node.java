@@ -13,8 +13,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A PD or server that can be stopped and restarted with the same address and data directory. The
- * output of each process is appended to a log file.
+ * A PD, server or node that can be stopped and restarted with the same address and data directory.
+ * The output of each process is appended to a log file.
  *
  * <p>This class is not thread-safe.
  */
@@ -55,7 +55,7 @@ public final class Node implements AutoCloseable {
      */
     public Optional<ProcessResult> awaitReady() {
         if (running().awaitReadyOrExit()) {
-            if (arguments.getFirst().equals("server")) {
+            if (!arguments.getFirst().equals("pd")) {
                 storeId = Long.parseUnsignedLong(running().awaitReady().after("store"));
             }
             return Optional.empty();

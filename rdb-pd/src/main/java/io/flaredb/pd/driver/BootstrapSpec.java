@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * @param replicas the number of replicas of each region
  * @param splitKeys the region boundaries, in strictly ascending order
  */
-record BootstrapSpec(int replicas, List<ByteString> splitKeys) {
+public record BootstrapSpec(int replicas, List<ByteString> splitKeys) {
     private static final int MAX_REPLICAS = 7;
 
     /** All initial regions, the next peer ID and the settings must fit into one write batch. */
@@ -25,7 +25,11 @@ record BootstrapSpec(int replicas, List<ByteString> splitKeys) {
 
     private static final int MAX_PRINTED_KEYS = 3;
 
-    BootstrapSpec {
+    /**
+     * Validates the layout, and throws {@link PlacementDriverException.InvalidRequest} if it is
+     * invalid.
+     */
+    public BootstrapSpec {
         splitKeys = List.copyOf(splitKeys);
         if (replicas < 1 || replicas > MAX_REPLICAS) {
             throw new PlacementDriverException.InvalidRequest(

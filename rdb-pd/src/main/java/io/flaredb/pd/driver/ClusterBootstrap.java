@@ -78,7 +78,11 @@ final class ClusterBootstrap {
                         layout,
                         waiting.keySet().stream().limit(layout.replicas()).toList(),
                         state.nextPeerId());
-        ClusterConfig config = state.config().toBuilder().setReplicas(layout.replicas()).build();
+        ClusterConfig config =
+                state.config().toBuilder()
+                        .setReplicas(layout.replicas())
+                        .clearPendingBootstrap()
+                        .build();
         ClusterState next = state.withInitialRegions(routes).withConfig(config);
         List<RawEntry> records = new ArrayList<>();
         records.add(MetadataCodec.nextPeerId(next.nextPeerId()));
@@ -119,8 +123,13 @@ final class ClusterBootstrap {
         return routes;
     }
 
-    /** Validates a request and returns its layout. */
-    static BootstrapSpec specOf(BootstrapRequest request) {
-        return new BootstrapSpec(request.getReplicas(), request.getSplitKeysList());
+    /** Validates a request and returns its layout, unless {@code flaredb init} has chosen one. */
+    static BootstrapSpec specOf(BootstrapRequest request, ClusterConfig config) {
+        BootstrapSpec requested =
+                new BootstrapSpec(request.getReplicas(), request.getSplitKeysList());
+        return config.hasPendingBootstrap()
+                ? new BootstrapSpec(
+                        config.getReplicas(), config.getPendingBootstrap().getSplitKeysList())
+                : requested;
     }
 }

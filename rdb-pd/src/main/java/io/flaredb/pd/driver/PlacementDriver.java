@@ -185,7 +185,7 @@ public final class PlacementDriver implements AutoCloseable {
      */
     public BootstrapResponse bootstrap(BootstrapRequest request) {
         requireCluster(request.getClusterId());
-        BootstrapSpec spec = ClusterBootstrap.specOf(request);
+        BootstrapSpec spec = ClusterBootstrap.specOf(request, state.current().config());
         long storeId = request.getStoreId();
         requireIncarnation(requireStore(state.current(), storeId), request.getIncarnation());
         liveness.recordHeartbeat(storeId);

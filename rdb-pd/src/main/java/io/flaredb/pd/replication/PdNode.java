@@ -14,6 +14,9 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.address.AddressVerifier;
+import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
@@ -24,6 +27,7 @@ import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.BindableService;
 import java.nio.file.Path;
 import java.security.SecureRandom;
+import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -31,6 +35,8 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -68,6 +74,9 @@ public final class PdNode implements AutoCloseable {
     private volatile @Nullable Replica replica;
     private Consumer<BindableService> raftServer = _ -> {};
     private boolean closed;
+
+    private volatile Supplier<GetClusterInfoResponse> outsideView =
+            GetClusterInfoResponse::getDefaultInstance;
 
     private PdNode(StorageEngine engine, PdOptions options, Consumer<Throwable> onFatal) {
         this.engine = engine;
@@ -216,6 +225,32 @@ public final class PdNode implements AutoCloseable {
     }
 
     /**
+     * Verifies an advertised address that the member list does not have yet. Call it before {@link
+     * #start}, which publishes the address.
+     *
+     * @param peers the servers that may call back, besides the known members
+     * @throws io.flaredb.rpc.address.AdvertisedAddressException if the address is wrong
+     */
+    public void verifyNewAddress(
+            AddressVerifier verifier, ServerAddress address, List<HostAndPort> peers) {
+        if (addresses.addressOf(memberId()).equals(address.advertised().toString())) {
+            return;
+        }
+        List<HostAndPort> all =
+                Stream.concat(
+                                peers.stream(),
+                                addresses.members().stream()
+                                        .filter(member ->
+                                                member.getId() != memberId()
+                                                        && !member.getAddress().isEmpty())
+                                        .map(member -> HostAndPort.parse(member.getAddress())))
+                        .distinct()
+                        .toList();
+        verifier.verify(
+                address, all, all.isEmpty() ? Duration.ZERO : AddressVerifier.RETRY_TIMEOUT);
+    }
+
+    /**
      * Starts the replica, or lets it start when the node is initialized. The only member of a
      * cluster is the leader on return. Any other member returns without waiting for an election.
      *
@@ -300,10 +335,10 @@ public final class PdNode implements AutoCloseable {
 
     /** Returns this member's view of the cluster without contacting another member. */
     public GetClusterInfoResponse info() {
-        GetClusterInfoResponse.Builder info = GetClusterInfoResponse.newBuilder();
         if (!isInitialized()) {
-            return info.build();
+            return outsideView.get().toBuilder().clearResponder().build();
         }
+        GetClusterInfoResponse.Builder info = GetClusterInfoResponse.newBuilder();
         info.setClusterId(clusterId())
                 .setBootstrapped(state().isBootstrapped())
                 .addAllMembers(addresses.members())
@@ -313,6 +348,48 @@ public final class PdNode implements AutoCloseable {
             info.setResponder(PdMember.newBuilder().setId(memberId()).setAddress(address));
         }
         return info.build();
+    }
+
+    /**
+     * Sets the source of {@link #info} and of redirects while this node is uninitialized. A process
+     * whose store has joined a cluster knows the members without being one.
+     *
+     * @param view must not block
+     */
+    public void describeClusterWith(Supplier<GetClusterInfoResponse> view) {
+        outsideView = view;
+    }
+
+    /**
+     * Waits until this member has applied the entries that were committed before the call. Returns
+     * true immediately if the node runs no member.
+     *
+     * @return false if the timeout expired or the thread was interrupted. The interrupt flag stays
+     *     set
+     */
+    public boolean awaitCatchUp(Duration timeout) {
+        long deadlineNanos = System.nanoTime() + timeout.toNanos();
+        try {
+            for (RaftGroup<?> group = group(); group != null; group = group()) {
+                long remainingNanos = deadlineNanos - System.nanoTime();
+                if (remainingNanos <= 0) {
+                    return false;
+                }
+                try {
+                    group.catchUp()
+                            .get(
+                                    Math.min(remainingNanos, options.electionTimeout().toNanos()),
+                                    TimeUnit.NANOSECONDS);
+                    return true;
+                } catch (ExecutionException | TimeoutException e) { // no leader yet, or a new one
+                    Thread.sleep(options.electionTimeout().dividedBy(10));
+                }
+            }
+            return true;
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return false;
+        }
     }
 
     private long leaderId() {
@@ -360,8 +437,14 @@ public final class PdNode implements AutoCloseable {
 
     private PlacementDriverException.NotLeader notLeader() {
         if (!isInitialized()) {
+            GetClusterInfoResponse known = outsideView.get();
             return new PlacementDriverException.NotLeader(
-                    "", "this server is not a member of a placement driver");
+                    known.getMembersList().stream()
+                            .filter(member -> member.getId() == known.getLeaderId())
+                            .map(PdMember::getAddress)
+                            .findFirst()
+                            .orElse(""),
+                    "this server is not a member of a placement driver");
         }
         long leader = leaderId();
         String address = leader == memberId() ? "" : addresses.addressOf(leader);

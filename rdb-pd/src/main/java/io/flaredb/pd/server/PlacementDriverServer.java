@@ -6,8 +6,11 @@ import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.address.AddressVerifier;
+import io.flaredb.rpc.address.ServerAddress;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.function.Consumer;
 
 /** Serves one member of the placement driver on its own port. Thread-safe. */
@@ -17,11 +20,14 @@ public final class PlacementDriverServer implements AutoCloseable {
     private final PdNode node;
     private final PdServices services;
     private final RpcServer rpc;
+    private final ServerAddress address;
 
-    private PlacementDriverServer(PdNode node, PdServices services, RpcServer rpc) {
+    private PlacementDriverServer(
+            PdNode node, PdServices services, RpcServer rpc, ServerAddress address) {
         this.node = node;
         this.services = services;
         this.rpc = rpc;
+        this.address = address;
     }
 
     /** Starts a server with the default {@link PdOptions}. */
@@ -44,12 +50,15 @@ public final class PlacementDriverServer implements AutoCloseable {
      */
     public static PlacementDriverServer start(
             HostAndPort address, Path dataDir, PdOptions options, Consumer<Throwable> onFatal) {
+        return start(ServerAddress.of(address), dataDir, options, onFatal);
+    }
+
+    /** Starts a server whose advertised address may differ from its listen address. */
+    public static PlacementDriverServer start(
+            ServerAddress address, Path dataDir, PdOptions options, Consumer<Throwable> onFatal) {
         PdNode node = PdNode.open(dataDir, options, onFatal);
         try {
-            if (!node.isInitialized()) {
-                node.createCluster();
-            }
-            return serve(address, node, options);
+            return serve(address, node, options, true);
         } catch (RuntimeException | Error e) {
             node.close();
             throw e;
@@ -63,14 +72,32 @@ public final class PlacementDriverServer implements AutoCloseable {
      * @throws io.flaredb.rpc.CannotListenException if the address cannot be bound
      */
     public static PlacementDriverServer serve(HostAndPort address, PdNode node, PdOptions options) {
+        return serve(ServerAddress.of(address), node, options, false);
+    }
+
+    /** Verifies a new advertised address before it creates a cluster or starts the member. */
+    private static PlacementDriverServer serve(
+            ServerAddress requested, PdNode node, PdOptions options, boolean createCluster) {
         PdServices services = new PdServices(node);
         RpcServer rpc =
                 RpcServer.start(
-                        address, options.environment(), services.all(), GRACE, new EventLoops());
-        PlacementDriverServer server = new PlacementDriverServer(node, services, rpc);
+                        requested.listen(),
+                        options.environment(),
+                        services.all(),
+                        GRACE,
+                        new EventLoops());
+        ServerAddress address = requested.boundTo(rpc.address().port());
+        PlacementDriverServer server = new PlacementDriverServer(node, services, rpc, address);
         try {
+            AddressVerifier verifier =
+                    new AddressVerifier(options.environment().channelCredentials());
+            rpc.add(verifier.service());
+            node.verifyNewAddress(verifier, address, List.of());
+            if (createCluster && !node.isInitialized()) {
+                node.createCluster();
+            }
             node.serveRaftWith(rpc::add);
-            node.start(rpc.address().toString());
+            node.start(address.advertised().toString());
         } catch (RuntimeException | Error e) {
             server.close();
             throw e;
@@ -79,9 +106,14 @@ public final class PlacementDriverServer implements AutoCloseable {
         return server;
     }
 
-    /** Returns the listen address with the port that was actually bound. */
+    /** Returns the advertised address, with the actual port. */
     public HostAndPort address() {
-        return rpc.address();
+        return address.advertised();
+    }
+
+    /** Returns the listen address and the advertised address, with the actual ports. */
+    public ServerAddress addresses() {
+        return address;
     }
 
     public PdNode node() {

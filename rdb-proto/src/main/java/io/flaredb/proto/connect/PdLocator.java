@@ -79,6 +79,8 @@ public final class PdLocator {
     private final Map<String, CompletableFuture<GetClusterInfoResponse>> inFlight = new HashMap<>();
     private volatile @Nullable Server leader;
     private volatile String lastAddress;
+    private volatile GetClusterInfoResponse lastLeaderInfo =
+            GetClusterInfoResponse.getDefaultInstance();
     private volatile long clusterId;
     private volatile boolean bound;
 
@@ -151,6 +153,11 @@ public final class PdLocator {
     /** Returns the address of the last known leader, or else the first endpoint. */
     public String lastAddress() {
         return lastAddress;
+    }
+
+    /** Returns the response of the last known leader, or an empty response. */
+    public GetClusterInfoResponse lastLeaderInfo() {
+        return lastLeaderInfo;
     }
 
     /** Returns the endpoints, followed by the other addresses that a search would contact. */
@@ -343,6 +350,7 @@ public final class PdLocator {
             learnFrom(found);
             leader = found;
             lastAddress = found.address();
+            lastLeaderInfo = found.info();
             foundLeader = true;
             return found;
         }

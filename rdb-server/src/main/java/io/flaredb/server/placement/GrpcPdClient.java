@@ -156,6 +156,11 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
                 : Optional.empty();
     }
 
+    /** See {@link PdLocator#lastLeaderInfo}. */
+    public GetClusterInfoResponse lastLeaderInfo() {
+        return locator.lastLeaderInfo();
+    }
+
     @Override
     public synchronized void close() {
         closed = true;

@@ -67,6 +67,7 @@ class CorpusReplayTest {
         assertThat(services)
                 .containsExactlyInAnyOrder(
                         "AddressProbe",
+                        "ClusterInit",
                         "FlareKv",
                         "FlareRegion",
                         "FlareStore",

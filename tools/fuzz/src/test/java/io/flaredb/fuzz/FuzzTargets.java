@@ -5,6 +5,7 @@ import io.flaredb.fuzz.format.StoreRecordsTarget;
 import io.flaredb.fuzz.format.WalTarget;
 import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.fuzz.rpc.AddressProbeRpcTarget;
+import io.flaredb.fuzz.rpc.ClusterInitRpcTarget;
 import io.flaredb.fuzz.rpc.KvRpcTarget;
 import io.flaredb.fuzz.rpc.PdRpcTarget;
 import io.flaredb.fuzz.rpc.RaftRpcTarget;
@@ -32,6 +33,7 @@ final class FuzzTargets {
         TARGETS.put("store-rpc", StoreAdminRpcTarget::new);
         TARGETS.put("pd-rpc", PdRpcTarget::new);
         TARGETS.put("probe-rpc", AddressProbeRpcTarget::new);
+        TARGETS.put("init-rpc", ClusterInitRpcTarget::new);
         TARGETS.put("raft-rpc", RaftRpcTarget::new);
         TARGETS.put("snapshot-stream", SnapshotStreamTarget::new);
         TARGETS.put("raft-command", RaftCommandTarget::new);

@@ -1,0 +1,115 @@
+package io.flaredb.cli.node;
+
+import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.daemon.AddressOptions;
+import io.flaredb.cli.daemon.Daemon;
+import io.flaredb.cli.daemon.DaemonCommand;
+import io.flaredb.cli.daemon.DataLossOption;
+import io.flaredb.cli.daemon.DescriptorBudget;
+import io.flaredb.cli.daemon.LabelsOption;
+import io.flaredb.cli.daemon.ReplicationOptions;
+import io.flaredb.cli.daemon.StorageFlags;
+import io.flaredb.cli.daemon.StoreDownTimeOption;
+import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.pd.PdOptions;
+import io.flaredb.proto.connect.PdLocator;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.server.InitialRegions;
+import io.flaredb.server.StoreOptions;
+import java.nio.file.Path;
+import java.util.List;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+
+/** Implements {@code flaredb node}, which runs a store and, if needed, a PD member. */
+@Command(
+        name = "node",
+        description =
+                "Run a node of a cluster: a store and, on up to five nodes, a member of the placement driver (PD). New nodes wait for 'flaredb init'.")
+public final class NodeCommand extends DaemonCommand {
+    /** Applies only to a PD that {@code flaredb pd} has created; otherwise init decides. */
+    private static final InitialRegions FALLBACK_REGIONS =
+            new InitialRegions(InitCommand.DEFAULT_REPLICAS, List.of());
+
+    @Option(
+            names = "--data-dir",
+            required = true,
+            paramLabel = "DIR",
+            description = "Data directory; created if it does not exist.")
+    private Path dataDir;
+
+    @Mixin private AddressOptions addressOptions;
+
+    @Option(
+            names = "--join",
+            required = true,
+            paramLabel = "HOST:PORT,...",
+            description =
+                    "Advertised addresses of the cluster's initial nodes, separated by commas. Use the same list on all nodes.")
+    private String join;
+
+    @Mixin private LabelsOption labels;
+    @Mixin private StoreDownTimeOption storeDownTime;
+    @Mixin private StorageFlags storageFlags;
+    @Mixin private ReplicationOptions replication;
+
+    @Option(
+            names = "--replace",
+            description =
+                    "Let an empty data directory replace the lost node that had this address. Has no effect if the directory has data.")
+    private boolean replace;
+
+    @Mixin private DataLossOption dataLoss;
+
+    @Override
+    protected ExitCode serve(CliEnvironment environment) {
+        ServerAddress address = addressOptions.address(PdOption.DEFAULT);
+        List<HostAndPort> joinList = joinList();
+        Daemon daemon = new Daemon();
+        return daemon.run(environment, () -> start(address, joinList, daemon));
+    }
+
+    private List<HostAndPort> joinList() {
+        try {
+            return PdLocator.split(join).stream()
+                    .map(HostAndPort::parseReachable)
+                    .distinct()
+                    .toList();
+        } catch (IllegalArgumentException e) {
+            throw new ParameterException(
+                    spec.commandLine(), "invalid value for --join: " + e.getMessage(), e);
+        }
+    }
+
+    private Daemon.Servers start(ServerAddress address, List<HostAndPort> joinList, Daemon daemon) {
+        ServerEnvironment environment = serverEnvironment(DescriptorBudget.Servers.NODE);
+        StoreOptions storeOptions =
+                StoreOptions.defaults()
+                        .withEnvironment(environment)
+                        .withStorage(storageFlags.storage())
+                        .withAllowDataLoss(dataLoss.isAllowed())
+                        .withAllowReplacement(replace)
+                        .withInitialRegions(FALLBACK_REGIONS);
+        NodeServer node =
+                NodeServer.start(
+                        new NodeDirectory(dataDir),
+                        address,
+                        joinList,
+                        labels.applyTo(replication.applyTo(storeOptions)),
+                        storeDownTime.applyTo(PdOptions.defaults().withEnvironment(environment)),
+                        daemon::fail);
+        return new Daemon.Servers(
+                "flaredb node ready: %s store %s cluster %s data %s"
+                        .formatted(
+                                AddressOptions.describe(node.addresses()),
+                                Long.toUnsignedString(node.identity().storeId()),
+                                Long.toUnsignedString(node.identity().clusterId()),
+                                dataDir),
+                node::close);
+    }
+}

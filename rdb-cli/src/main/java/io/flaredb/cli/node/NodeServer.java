@@ -1,0 +1,226 @@
+package io.flaredb.cli.node;
+
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.pd.PdOptions;
+import io.flaredb.pd.init.ClusterInitService;
+import io.flaredb.pd.replication.PdNode;
+import io.flaredb.pd.server.PdServices;
+import io.flaredb.proto.pd.GetClusterInfoRequest;
+import io.flaredb.proto.pd.GetClusterInfoResponse;
+import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.address.OneShotCall;
+import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.server.StoreServer;
+import io.flaredb.server.placement.PdException;
+import io.flaredb.storage.meta.StoreIdentity;
+import io.grpc.ChannelCredentials;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CancellationException;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Serves a store and a member of the placement driver (PD) on one port. */
+final class NodeServer implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(NodeServer.class);
+
+    private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(3);
+    private static final Duration CATCH_UP_TIMEOUT = Duration.ofSeconds(10);
+    private static final Duration STOP_GRACE = Duration.ofSeconds(5);
+
+    private final NodeDirectory directory;
+    private final List<HostAndPort> join;
+    private final ChannelCredentials credentials;
+    private final PdNode pd;
+    private final PdServices pdServices;
+    private final StoreServer store;
+    private final ClusterInitService init;
+
+    private volatile boolean failed;
+
+    private NodeServer(
+            NodeDirectory directory,
+            ServerAddress address,
+            List<HostAndPort> join,
+            StoreOptions storeOptions,
+            PdOptions pdOptions,
+            Consumer<Throwable> onFatal) {
+        this.directory = directory;
+        this.join = join;
+        this.credentials = storeOptions.environment().channelCredentials();
+        Consumer<Throwable> fail =
+                failure -> {
+                    onFatal.accept(failure);
+                    failed = true;
+                };
+        pd = PdNode.open(directory.pd(), pdOptions, fail);
+        try {
+            pdServices = new PdServices(pd);
+            store =
+                    StoreServer.listen(
+                            directory.store(),
+                            address,
+                            join,
+                            storeOptions.withPdCandidate(true),
+                            pdServices.all(),
+                            fail);
+        } catch (RuntimeException | Error e) {
+            pd.close();
+            throw e;
+        }
+        init =
+                new ClusterInitService(
+                        pd,
+                        () -> identity().clusterId(),
+                        store.addresses(),
+                        join,
+                        store.addressVerifier(),
+                        credentials);
+    }
+
+    /**
+     * Starts a node and returns when it is ready or has failed. There is no time limit: a new node
+     * waits for {@code flaredb init}, and a restarted node waits for a PD leader.
+     *
+     * @param join the addresses through which the node finds its cluster; may include its own
+     * @param onFatal see {@link PdNode#open}
+     * @throws CommandException if the data directory does not belong to this node or cluster
+     * @throws CancellationException if the thread is interrupted
+     * @see StoreServer#join
+     */
+    static NodeServer start(
+            NodeDirectory directory,
+            ServerAddress address,
+            List<HostAndPort> join,
+            StoreOptions storeOptions,
+            PdOptions pdOptions,
+            Consumer<Throwable> onFatal) {
+        directory.checkLayout();
+        NodeServer node =
+                new NodeServer(directory, address, join, storeOptions, pdOptions, onFatal);
+        try {
+            node.checkBeforeServing();
+            node.startPd();
+            node.joinCluster();
+            return node;
+        } catch (RuntimeException | Error e) {
+            node.close();
+            throw e;
+        }
+    }
+
+    /** Runs before the PD member starts, because the member publishes its address. */
+    private void checkBeforeServing() {
+        long storeCluster = identity().clusterId();
+        if (storeCluster != 0 && pd.isInitialized() && storeCluster != pd.clusterId()) {
+            throw directory.unusable(
+                    "has a store of cluster %s and a PD member of cluster %s; restore the directory as a whole"
+                            .formatted(
+                                    Long.toUnsignedString(storeCluster),
+                                    Long.toUnsignedString(pd.clusterId())));
+        }
+        checkJoinListLeadsToOwnCluster();
+        if (clusterId() == 0) {
+            // The other nodes may not be running yet. They check the address later.
+            store.addressVerifier().verify(addresses(), List.of(), Duration.ZERO);
+        } else if (pd.isInitialized()) {
+            pd.verifyNewAddress(store.addressVerifier(), addresses(), join);
+        }
+    }
+
+    /**
+     * Rejects the directory if most of the other nodes belong to another cluster and none to this
+     * one. A single misconfigured node must not prevent the others from restarting.
+     */
+    private void checkJoinListLeadsToOwnCluster() {
+        long own = clusterId();
+        if (own == 0) {
+            return;
+        }
+        List<OneShotCall<GetClusterInfoResponse>> calls =
+                join.stream()
+                        .filter(address -> !address.equals(store.address()))
+                        .map(address ->
+                                OneShotCall.start(
+                                        address,
+                                        credentials,
+                                        PlacementDriverGrpc.getGetClusterInfoMethod(),
+                                        GetClusterInfoRequest.getDefaultInstance(),
+                                        PROBE_TIMEOUT))
+                        .toList();
+        List<String> foreign = new ArrayList<>();
+        for (OneShotCall<GetClusterInfoResponse> call : calls) {
+            GetClusterInfoResponse info = call.await();
+            long cluster = info == null ? 0 : info.getClusterId();
+            if (cluster == own) {
+                return;
+            }
+            if (cluster != 0) {
+                foreign.add(
+                        call.address() + " belongs to cluster " + Long.toUnsignedString(cluster));
+            }
+        }
+        if (foreign.size() > calls.size() / 2) {
+            throw directory.unusable(
+                    "belongs to cluster %s, but %s; correct --join or --data-dir"
+                            .formatted(Long.toUnsignedString(own), String.join(" and ", foreign)));
+        }
+    }
+
+    private void startPd() {
+        pd.describeClusterWith(store::clusterInfo);
+        pd.serveRaftWith(store.rpc()::add);
+        pd.start(store.address().toString());
+        store.rpc().add(init);
+    }
+
+    private void joinCluster() {
+        if (clusterId() == 0) {
+            LOG.info(
+                    "listening on {}; waiting until --join leads to a cluster",
+                    addresses().listen());
+        }
+        while (!failed) {
+            try {
+                store.join();
+                // A rolling restart may stop the next member as soon as this node is ready.
+                if (!failed && !pd.awaitCatchUp(CATCH_UP_TIMEOUT)) {
+                    LOG.warn(
+                            "reporting ready although the PD member has not caught up with its leader");
+                }
+                return;
+            } catch (PdException e) {
+                if (!e.isRetryable() || e.isAddressTaken()) {
+                    throw e;
+                }
+                checkJoinListLeadsToOwnCluster(); // The other nodes may have started by now.
+            }
+        }
+    }
+
+    private long clusterId() {
+        return pd.isInitialized() ? pd.clusterId() : identity().clusterId();
+    }
+
+    /** Returns the store's identity. Its IDs are 0 until the store has registered. */
+    StoreIdentity identity() {
+        return store.node().assignedIdentity();
+    }
+
+    ServerAddress addresses() {
+        return store.addresses();
+    }
+
+    /** Transfers PD and region leadership while the port is still open, and then shuts down. */
+    @Override
+    public void close() {
+        init.close();
+        pd.resign();
+        store.close(() -> pdServices.finish(STOP_GRACE));
+        pd.close();
+    }
+}

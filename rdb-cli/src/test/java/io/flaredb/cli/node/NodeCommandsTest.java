@@ -1,0 +1,172 @@
+package io.flaredb.cli.node;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.cli.CliRun;
+import io.flaredb.cli.InProcessDaemon;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Runs {@code flaredb node} and {@code flaredb init} in this JVM. */
+class NodeCommandsTest {
+    private final List<InProcessDaemon> started = new ArrayList<>();
+    private int nextPort = ThreadLocalRandom.current().nextInt(10_240, 32_000); // not ephemeral
+    private final String a = freeAddress();
+    private final String b = freeAddress();
+    private final String c = freeAddress();
+
+    @TempDir Path directory;
+
+    @AfterEach
+    void stop() throws Exception {
+        for (InProcessDaemon node : started.reversed()) {
+            node.close();
+        }
+    }
+
+    @Test
+    void concurrentInitsCreateOneClusterThatAFurtherNodeJoins() throws Exception {
+        // The lists differ, but they lead to the same nodes.
+        List<InProcessDaemon> nodes =
+                List.of(node("a", a, b + "," + c), node("b", b, c), node("c", c, a));
+        List<CliRun> inits;
+        try (ExecutorService threads = Executors.newCachedThreadPool()) {
+            List<Future<CliRun>> running =
+                    Stream.of(a, b, c)
+                            .map(address ->
+                                    threads.submit(() -> init(address, "--initial-regions=g,p")))
+                            .toList();
+            inits = new ArrayList<>();
+            for (Future<CliRun> init : running) {
+                inits.add(init.get());
+            }
+        }
+        assertThat(inits)
+                .extracting(CliRun::exitCode)
+                .as("%s", inits)
+                .containsExactlyInAnyOrder(0, 1, 1);
+        nodes.forEach(InProcessDaemon::awaitReady);
+        String cluster = nodes.getFirst().ready("cluster");
+        assertThat(nodes).extracting(node -> node.ready("cluster")).containsOnly(cluster);
+        assertThat(inits)
+                .extracting(CliRun::out)
+                .contains("initialized cluster " + cluster + ": 3 regions with 3 replicas\n");
+        assertThat(inits)
+                .filteredOn(init -> init.exitCode() != 0)
+                .allSatisfy(
+                        init -> assertThat(init.err()).contains("already initialized", cluster));
+
+        String d = freeAddress();
+        InProcessDaemon further = node("d", d, b);
+        further.awaitReady();
+
+        assertThat(further.out())
+                .contains("flaredb node ready: " + d + " store 4 cluster " + cluster);
+        assertThat(CliRun.words("raw put k v --endpoints", d).exitCode()).isZero();
+        assertThat(init(d).err()).contains("already initialized", cluster);
+    }
+
+    @Test
+    void rejectedInitChangesNothing() throws Exception {
+        node("a", a, a + "," + b);
+        assertThat(init(a, "--timeout=1s").exitCode()).isEqualTo(5); // b may belong to a cluster
+        String[] misconfigured = {
+            "node",
+            "--data-dir",
+            path("b"),
+            "--join",
+            a,
+            "--listen-addr",
+            b.replace("127.0.0.1", "0.0.0.0"),
+            "--advertise-addr",
+            c
+        };
+        try (InProcessDaemon _ = InProcessDaemon.launch(misconfigured)) {
+            assertThat(init(a, "--replicas=2").err())
+                    .contains(
+                            "the node at "
+                                    + b
+                                    + " cannot be reached at its advertised address "
+                                    + c);
+        }
+        node("b", b, a);
+        assertThat(init(a).err()).contains("3 replicas need as many nodes");
+
+        assertThat(init(b, "--replicas=2", "--pd-members=1").out())
+                .contains("1 region with 2 replicas");
+    }
+
+    @Test
+    void rejectsAWipedNodeAndANodeOfAnotherCluster() throws Exception {
+        node("a", a, a);
+        InProcessDaemon other = node("other", c, c);
+        assertThat(init(a, "--replicas=1", "--pd-members=1").exitCode()).isZero();
+        assertThat(init(c, "--replicas=1", "--pd-members=1").exitCode()).isZero();
+        InProcessDaemon second = node("b", b, a);
+        second.awaitReady();
+        second.close();
+        other.close();
+
+        CliRun wiped = CliRun.flaredb(arguments("empty", b, a));
+        CliRun foreign = CliRun.flaredb(arguments("other", c, a));
+
+        assertThat(wiped.err()).contains("address " + b + " is registered to store 2", "--replace");
+        assertThat(foreign.err())
+                .contains("but " + a + " belongs to cluster", "correct --join or --data-dir");
+        assertThat(List.of(wiped, foreign)).extracting(CliRun::exitCode).containsOnly(1);
+        assertThat(CliRun.words("store list --endpoints", a).out().lines()).hasSize(3);
+        InProcessDaemon restored = node("b", b, a);
+        restored.awaitReady();
+        assertThat(restored.ready("store")).isEqualTo("2");
+    }
+
+    private InProcessDaemon node(String name, String address, String join) {
+        InProcessDaemon node = InProcessDaemon.launch(arguments(name, address, join));
+        started.add(node);
+        return node;
+    }
+
+    private String[] arguments(String name, String address, String join) {
+        return new String[] {
+            "node",
+            "--data-dir",
+            path(name),
+            "--listen-addr",
+            address,
+            "--join",
+            join,
+            "--busy-poll=off"
+        };
+    }
+
+    private static CliRun init(String endpoints, String... options) {
+        return CliRun.words("init --endpoints " + endpoints, options);
+    }
+
+    private String path(String name) {
+        return directory.resolve(name).toString();
+    }
+
+    private String freeAddress() {
+        while (true) {
+            try (ServerSocket socket =
+                    new ServerSocket(nextPort++, 1, InetAddress.getLoopbackAddress())) {
+                return "127.0.0.1:" + socket.getLocalPort();
+            } catch (IOException inUse) {
+                // Try the next port.
+            }
+        }
+    }
+}
