@@ -1,5 +1,6 @@
 package io.flaredb.cli;
 
+import io.flaredb.cli.admin.HealthCommand;
 import io.flaredb.cli.admin.RegionCommand;
 import io.flaredb.cli.admin.StatusCommand;
 import io.flaredb.cli.admin.StoreCommand;
@@ -37,6 +38,7 @@ final class Subcommands {
                     CasCommand.class,
                     TsoCommand.class,
                     StatusCommand.class,
+                    HealthCommand.class,
                     StoreCommand.class,
                     RegionCommand.class,
                     BenchCommand.class,

@@ -7,6 +7,7 @@ import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
+import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
@@ -91,6 +92,26 @@ final class EmbeddedBackend implements Backend {
                     } catch (TimestampsUnavailableException e) {
                         throw new RetryableException(String.valueOf(e.getMessage()), 0, e);
                     }
+                });
+    }
+
+    @Override
+    public CompletableFuture<List<String>> unreachablePdMembers(Deadline deadline) {
+        return CompletableFuture.completedFuture(List.of());
+    }
+
+    @Override
+    public CompletableFuture<Void> checkWritable(RegionInfo region, Deadline deadline) {
+        return Futures.started(
+                        () -> node.regionOf(region.range().startInclusive()).confirmWritable())
+                .orTimeout(deadline.remainingNanos(), TimeUnit.NANOSECONDS)
+                .handle((index, error) -> {
+                    if (error != null) {
+                        throw new UnavailableException(
+                                "the embedded store cannot write: "
+                                        + Futures.unwrap(error).getMessage());
+                    }
+                    return null;
                 });
     }
 

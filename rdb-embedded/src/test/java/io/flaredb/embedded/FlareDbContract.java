@@ -16,7 +16,9 @@ import io.flaredb.client.KeyValue;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.CompactionResult;
+import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.tso.TimestampRange;
 import java.nio.file.Path;
@@ -449,6 +451,19 @@ abstract class FlareDbContract {
                 .satisfies(store -> {
                     assertThat(store.id()).isEqualTo(1);
                     assertThat(store.state()).isEqualTo(StoreInfo.State.UP);
+                });
+    }
+
+    @Test
+    void reportsHealth() {
+        Awaitility.await()
+                .untilAsserted(() -> {
+                    ClusterHealth health = db().cluster().health();
+                    assertThat(health.problems()).isEmpty();
+                    assertThat(health.warnings()).isEmpty();
+                    assertThat(health.regions())
+                            .extracting(RegionInfo::health)
+                            .containsExactly(RegionInfo.Health.HEALTHY);
                 });
     }
 

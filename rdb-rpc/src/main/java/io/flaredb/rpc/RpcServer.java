@@ -8,18 +8,17 @@ import io.grpc.ServerCredentials;
 import io.grpc.ServerInterceptors;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
-import io.grpc.health.v1.HealthCheckResponse.ServingStatus;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
-import io.grpc.protobuf.services.HealthStatusManager;
 import io.grpc.protobuf.services.ProtoReflectionServiceV1;
 import io.grpc.util.MutableHandlerRegistry;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -86,8 +85,8 @@ public final class RpcServer implements AutoCloseable {
     private static final Duration FORCED_SHUTDOWN_TIMEOUT = Duration.ofSeconds(1);
 
     private final Server server;
-    private final HealthStatusManager health;
-    private final List<String> healthNames;
+    private final HealthReporter health;
+    private final ScheduledFuture<?> healthUpdates;
     private final StreamRegistry builtInStreams;
     private final StreamRegistry internalStreams =
             new StreamRegistry(Status.UNAVAILABLE.withDescription("the server is stopping"));
@@ -100,8 +99,7 @@ public final class RpcServer implements AutoCloseable {
 
     private RpcServer(
             Server server,
-            HealthStatusManager health,
-            List<String> healthNames,
+            HealthReporter health,
             StreamRegistry builtInStreams,
             MutableHandlerRegistry internalServices,
             InboundMemoryLimiter internalMemory,
@@ -113,7 +111,14 @@ public final class RpcServer implements AutoCloseable {
         this.internalServices = internalServices;
         this.internalMemory = internalMemory;
         this.health = health;
-        this.healthNames = List.copyOf(healthNames);
+        long intervalMillis = HealthReporter.UPDATE_INTERVAL.toMillis();
+        this.healthUpdates =
+                loops.group()
+                        .scheduleWithFixedDelay(
+                                health::update,
+                                intervalMillis,
+                                intervalMillis,
+                                TimeUnit.MILLISECONDS);
         this.address = address;
         this.grace = grace;
         this.loops = loops;
@@ -186,9 +191,7 @@ public final class RpcServer implements AutoCloseable {
         if (socketAddress.isUnresolved()) {
             throw new CannotListenException(address, "unknown host");
         }
-        HealthStatusManager health = new HealthStatusManager();
-        List<String> healthNames = new ArrayList<>();
-        healthNames.add(HealthStatusManager.SERVICE_NAME_ALL_SERVICES);
+        HealthReporter health = new HealthReporter(environment.clock()::nanoTime);
         StreamRegistry builtInStreams = new StreamRegistry(Status.OK);
         MutableHandlerRegistry internalServices = new MutableHandlerRegistry();
         NettyServerBuilder builder =
@@ -207,7 +210,7 @@ public final class RpcServer implements AutoCloseable {
                         .fallbackHandlerRegistry(internalServices);
         InboundMemoryLimiter clientMemory = new InboundMemoryLimiter(maxInFlightBytes);
         for (BindableService service :
-                List.of(health.getHealthService(), ProtoReflectionServiceV1.newInstance())) {
+                List.of(health.service(), ProtoReflectionServiceV1.newInstance())) {
             ServerServiceDefinition definition =
                     DecodingCallHandler.bind(service, MAX_BUILT_IN_MESSAGE_BYTES);
             clientMemory.add(definition.getServiceDescriptor());
@@ -218,7 +221,7 @@ public final class RpcServer implements AutoCloseable {
                     DecodingCallHandler.bind(service, MAX_INBOUND_MESSAGE_BYTES);
             builder.addService(definition);
             clientMemory.add(definition.getServiceDescriptor());
-            healthNames.add(definition.getServiceDescriptor().getName());
+            health.setCondition(definition.getServiceDescriptor().getName(), () -> true);
         }
         InboundMemoryLimiter internalMemory =
                 new InboundMemoryLimiter(MAX_INTERNAL_IN_FLIGHT_BYTES);
@@ -228,7 +231,7 @@ public final class RpcServer implements AutoCloseable {
                 .addStreamTracerFactory(
                         InboundProgress.FACTORY) // serves the calls of both limiters
                 .intercept(new EagerHeadersInterceptor());
-        healthNames.forEach(name -> health.setStatus(name, ServingStatus.NOT_SERVING));
+
         ConnectionLimiter connections =
                 new ConnectionLimiter(
                         environment.connectionLimits(),
@@ -248,7 +251,6 @@ public final class RpcServer implements AutoCloseable {
         return new RpcServer(
                 server,
                 health,
-                healthNames,
                 builtInStreams,
                 internalServices,
                 internalMemory,
@@ -271,7 +273,18 @@ public final class RpcServer implements AutoCloseable {
 
     /** Makes the health service report SERVING for the whole server ("") and for each service. */
     public void becomeReady() {
-        healthNames.forEach(name -> health.setStatus(name, ServingStatus.SERVING));
+        health.becomeReady();
+    }
+
+    /**
+     * Makes the health service report NOT_SERVING, for a service and for the whole server, when a
+     * condition has been false for two seconds.
+     *
+     * @param service the full gRPC service name
+     * @param condition polled on an event loop, so it must not block
+     */
+    public void setHealthCondition(String service, BooleanSupplier condition) {
+        health.setCondition(service, condition);
     }
 
     /** Returns the listen address with the port that was actually bound. */
@@ -286,7 +299,8 @@ public final class RpcServer implements AutoCloseable {
      */
     public void stopAccepting() {
         if (stopping.compareAndSet(false, true)) {
-            health.enterTerminalState();
+            healthUpdates.cancel(false);
+            health.stop();
             server.shutdown();
             builtInStreams.closeAll();
         }

@@ -299,6 +299,15 @@ public final class StoreNode implements AutoCloseable {
         return current == null ? List.of() : current.regions().all();
     }
 
+    /**
+     * Returns false if the store has replicas and none of them knows a leader. The store is then
+     * cut off from the others, or they have failed. Never blocks.
+     */
+    public boolean hasQuorum() {
+        Collection<RegionPeer> all = regions();
+        return all.isEmpty() || all.stream().anyMatch(region -> region.state().leader() != null);
+    }
+
     /** Returns the storage engine. Callers must only read from it. */
     public StorageEngine engine() {
         return engine;

@@ -3,6 +3,7 @@ package io.flaredb.server;
 import com.google.common.collect.Comparators;
 import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.proto.connect.TargetHostCheck;
+import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
@@ -255,6 +256,7 @@ public final class StoreServer implements AutoCloseable {
                                     address()));
                     node.start();
                     node.detectStalls(loops);
+                    server.setHealthCondition(FlareKvGrpc.SERVICE_NAME, node::hasQuorum);
                     return true;
                 }
                 if (bootstrapTimeout != null

@@ -10,6 +10,7 @@ import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.RegionInfo;
 import java.util.List;
+import java.util.Locale;
 import java.util.OptionalLong;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -39,7 +40,9 @@ public final class RegionCommand extends CommandGroup {
             @Nullable Uint64 leaderStore,
             long term,
             long approximateSizeBytes,
-            long appliedIndex) {}
+            long appliedIndex,
+            String health,
+            @Nullable String problem) {}
 
     @Command(name = "list", description = "List all regions in key order.")
     static final class ListRegions extends ClientCommand {
@@ -71,12 +74,20 @@ public final class RegionCommand extends CommandGroup {
                 leader.isPresent() ? new Uint64(leader.getAsLong()) : null,
                 region.term(),
                 region.approximateSizeBytes(),
-                region.appliedIndex());
+                region.appliedIndex(),
+                name(region.health()),
+                region.problem().isEmpty() ? null : region.problem());
+    }
+
+    static String name(RegionInfo.Health health) {
+        return health.name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 
     private static void table(List<RegionInfo> regions, Output output) {
         Table table =
-                new Table("REGION", "FROM", "TO", "EPOCH", "STORES", "LEADER", "TERM", "SIZE");
+                new Table(
+                        "REGION", "FROM", "TO", "EPOCH", "STORES", "LEADER", "TERM", "SIZE",
+                        "HEALTH");
         for (RegionInfo region : regions) {
             table.add(
                     List.of(
@@ -93,7 +104,8 @@ public final class RegionCommand extends CommandGroup {
                                     ? Long.toUnsignedString(region.leaderStoreId().getAsLong())
                                     : "-",
                             Long.toUnsignedString(region.term()),
-                            Table.size(region.approximateSizeBytes())));
+                            Table.size(region.approximateSizeBytes()),
+                            name(region.health())));
         }
         table.lines().forEach(output::line);
     }

@@ -6,6 +6,7 @@ import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import java.util.List;
@@ -14,11 +15,17 @@ import picocli.CommandLine.Command;
 /** Implements {@code flaredb status}, which summarizes the cluster. */
 @Command(
         name = "status",
-        description = "Show the cluster ID, the stores and the number of regions.")
+        description = {
+            "Show the health of the cluster, its stores and the number of regions.",
+            "Exits with 5 if the cluster cannot serve all writes."
+        })
 public final class StatusCommand extends ClientCommand {
     record StatusJson(
             String pd,
             Uint64 clusterId,
+            String health,
+            List<String> problems,
+            List<String> warnings,
             List<StoreCommand.StoreJson> stores,
             List<RegionCommand.RegionJson> regions) {}
 
@@ -26,26 +33,34 @@ public final class StatusCommand extends ClientCommand {
     protected ExitCode run(FlareDb db, Output output) {
         Cluster cluster = db.cluster();
         long clusterId = cluster.clusterId();
-        List<StoreInfo> stores = cluster.stores();
-        List<RegionInfo> regions = cluster.regions();
+        ClusterHealth health = cluster.health();
+        List<StoreInfo> stores = health.stores();
+        List<RegionInfo> regions = health.regions();
         if (output.isJson()) {
             output.json(
                     new StatusJson(
                             pd.text(),
                             new Uint64(clusterId),
+                            HealthCommand.summary(health),
+                            health.problems(),
+                            health.warnings(),
                             StoreCommand.json(stores),
                             RegionCommand.json(regions)));
-            return ExitCode.OK;
+            return HealthCommand.exitCode(health);
         }
         long up = stores.stream().filter(s -> s.state() == StoreInfo.State.UP).count();
         output.line("pd       " + pd.text());
         output.line("cluster  " + Long.toUnsignedString(clusterId));
-        output.line("stores   " + stores.size() + " (" + up + " up)");
-        output.line("regions  " + regions.size());
+        if (health.pdAvailable()) {
+            output.line("stores   " + stores.size() + " (" + up + " up)");
+            output.line("regions  " + regions.size());
+        }
+        output.line("health   " + HealthCommand.summary(health));
+        HealthCommand.printFindings(health, output);
         if (!stores.isEmpty()) {
             output.line("");
             StoreCommand.table(stores, output);
         }
-        return ExitCode.OK;
+        return HealthCommand.exitCode(health);
     }
 }

@@ -14,7 +14,10 @@ public enum ExitCode {
     CONFLICT(3, "conflict"),
     /** The key does not exist. */
     NOT_FOUND(4, "not_found"),
-    /** The cluster did not respond within the timeout. Nothing was changed. */
+    /**
+     * The cluster did not respond within the timeout, or a health check failed. Nothing was
+     * changed.
+     */
     UNAVAILABLE(5, "unavailable"),
     /** A write was sent but no response arrived. It may or may not have been applied. */
     OUTCOME_UNKNOWN(6, "outcome_unknown"),

@@ -97,7 +97,9 @@ class CheckConsistencyCommandTest {
                 OptionalLong.empty(),
                 0,
                 0,
-                0);
+                0,
+                RegionInfo.Health.UNKNOWN,
+                "");
     }
 
     @Test

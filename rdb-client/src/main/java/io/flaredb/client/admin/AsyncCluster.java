@@ -11,6 +11,9 @@ public interface AsyncCluster {
     /** See {@link Cluster#clusterId}. */
     CompletableFuture<Long> clusterId();
 
+    /** See {@link Cluster#health}. */
+    CompletableFuture<ClusterHealth> health();
+
     /** See {@link Cluster#stores}. */
     CompletableFuture<List<StoreInfo>> stores();
 

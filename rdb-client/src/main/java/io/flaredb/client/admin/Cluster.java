@@ -23,6 +23,18 @@ public interface Cluster {
      */
     long clusterId();
 
+    /**
+     * Checks whether the placement driver has a leader and every region can serve writes.
+     *
+     * <p>The check allocates one timestamp, and asks each region's leader to confirm its majority
+     * and its disk space. It writes no data. Each of these probes waits for at most 5 s, or 40% of
+     * the remaining timeout. If that time is too short to reach all regions, the others are
+     * reported as in {@link #regions}.
+     *
+     * @throws io.flaredb.client.UnavailableException if no endpoint responds
+     */
+    ClusterHealth health();
+
     /** Returns all stores, ordered by ID. */
     List<StoreInfo> stores();
 

@@ -2,6 +2,7 @@ package io.flaredb.client.blocking;
 
 import io.flaredb.client.admin.AsyncCluster;
 import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.RegionInfo;
@@ -21,6 +22,11 @@ public final class BlockingClusterClient implements Cluster {
     @Override
     public long clusterId() {
         return FutureWaiter.read(direct.clusterId());
+    }
+
+    @Override
+    public ClusterHealth health() {
+        return FutureWaiter.read(direct.health());
     }
 
     @Override

@@ -1,6 +1,7 @@
 package io.flaredb.client.operation;
 
 import io.flaredb.client.admin.AsyncCluster;
+import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.RegionInfo;
@@ -25,6 +26,11 @@ public final class AsyncClusterClient implements AsyncCluster {
     @Override
     public CompletableFuture<Long> clusterId() {
         return runner.start(backend::clusterId);
+    }
+
+    @Override
+    public CompletableFuture<ClusterHealth> health() {
+        return runner.start(deadline -> new HealthCheck(backend, deadline).run());
     }
 
     @Override

@@ -1,5 +1,6 @@
 package io.flaredb.client.remote;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.ConsistencyReport;
@@ -12,6 +13,8 @@ import io.flaredb.client.routing.Route;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.AddPeerRequest;
+import io.flaredb.proto.region.CheckWritableRequest;
+import io.flaredb.proto.region.CheckWritableResponse;
 import io.flaredb.proto.region.ComputeHashRequest;
 import io.flaredb.proto.region.ComputeHashResponse;
 import io.flaredb.proto.region.GetHashRequest;
@@ -85,6 +88,20 @@ final class RegionAdmin {
                                         .setContext(route.context())
                                         .setStoreId(storeId)
                                         .build(),
+                        deadline)
+                .thenAccept(done -> {});
+    }
+
+    CompletableFuture<Void> checkWritable(Bytes key, Deadline deadline) {
+        return regions.sendByKey(
+                        key,
+                        RegionMethods.CHECK_WRITABLE,
+                        route ->
+                                CheckWritableRequest.newBuilder()
+                                        .setContext(route.context())
+                                        .build(),
+                        (route, response) -> response,
+                        (CheckWritableResponse response) -> response,
                         deadline)
                 .thenAccept(done -> {});
     }

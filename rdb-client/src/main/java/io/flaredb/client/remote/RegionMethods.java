@@ -3,6 +3,8 @@ package io.flaredb.client.remote;
 import io.flaredb.client.remote.StoreMethod.Effect;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.AddPeerResponse;
+import io.flaredb.proto.region.CheckWritableRequest;
+import io.flaredb.proto.region.CheckWritableResponse;
 import io.flaredb.proto.region.ComputeHashRequest;
 import io.flaredb.proto.region.ComputeHashResponse;
 import io.flaredb.proto.region.FlareRegionGrpc;
@@ -42,6 +44,12 @@ final class RegionMethods {
     static final StoreMethod<GetHashRequest, GetHashResponse> GET_HASH =
             new StoreMethod<>(
                     FlareRegionGrpc.getGetHashMethod(),
+                    Effect.NONE,
+                    r -> r.hasRegionError() ? r.getRegionError() : null);
+
+    static final StoreMethod<CheckWritableRequest, CheckWritableResponse> CHECK_WRITABLE =
+            new StoreMethod<>(
+                    FlareRegionGrpc.getCheckWritableMethod(),
                     Effect.NONE,
                     r -> r.hasRegionError() ? r.getRegionError() : null);
 

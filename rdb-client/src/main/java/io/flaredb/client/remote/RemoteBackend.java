@@ -82,6 +82,16 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
+    public CompletableFuture<List<String>> unreachablePdMembers(Deadline deadline) {
+        return placement.unreachableMembers(deadline);
+    }
+
+    @Override
+    public CompletableFuture<Void> checkWritable(RegionInfo region, Deadline deadline) {
+        return admin.checkWritable(region.range().startInclusive(), deadline);
+    }
+
+    @Override
     public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
         return placement.stores(deadline);
     }

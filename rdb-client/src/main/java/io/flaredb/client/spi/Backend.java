@@ -26,6 +26,12 @@ public interface Backend extends AutoCloseable {
 
     CompletableFuture<Long> clusterId(Deadline deadline);
 
+    /** Returns a sentence about each member of the placement driver that does not respond. */
+    CompletableFuture<List<String>> unreachablePdMembers(Deadline deadline);
+
+    /** Completes if the region could commit a write now. Writes nothing. */
+    CompletableFuture<Void> checkWritable(RegionInfo region, Deadline deadline);
+
     CompletableFuture<List<StoreInfo>> stores(Deadline deadline);
 
     CompletableFuture<Void> removeStore(long storeId, Deadline deadline);

@@ -8,6 +8,7 @@ import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.RegionHealth;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreState;
@@ -81,7 +82,18 @@ public final class ClusterInfoMapper {
                         : OptionalLong.empty(),
                 route.getTerm(),
                 route.getApproximateSizeBytes(),
-                route.getAppliedIndex());
+                route.getAppliedIndex(),
+                health(route.getHealth()),
+                route.getProblem());
+    }
+
+    private static RegionInfo.Health health(RegionHealth health) {
+        return switch (health) {
+            case REGION_HEALTH_HEALTHY -> RegionInfo.Health.HEALTHY;
+            case REGION_HEALTH_UNDER_REPLICATED -> RegionInfo.Health.UNDER_REPLICATED;
+            case REGION_HEALTH_UNAVAILABLE -> RegionInfo.Health.UNAVAILABLE;
+            case REGION_HEALTH_UNSPECIFIED, UNRECOGNIZED -> RegionInfo.Health.UNKNOWN;
+        };
     }
 
     private static Bytes bytes(ByteString key) {

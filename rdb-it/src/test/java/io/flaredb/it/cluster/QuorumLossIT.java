@@ -12,7 +12,14 @@ import io.flaredb.client.KeyValue;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.spi.ClusterInfoMapper;
 import io.flaredb.it.process.FlareProcess;
+import io.grpc.Grpc;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.ManagedChannel;
+import io.grpc.health.v1.HealthCheckRequest;
+import io.grpc.health.v1.HealthCheckResponse.ServingStatus;
+import io.grpc.health.v1.HealthGrpc;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -83,6 +90,9 @@ class QuorumLossIT {
         }
         await().atMost(FlareProcess.DEADLINE).until(inFlight::isDone); // any outcome is valid
 
+        assertThat(db.cluster().health().isAvailable())
+                .as("without waiting for heartbeats")
+                .isFalse();
         assertUnavailable(() -> shortTimeoutClient.raw().get(KEY));
         assertUnavailable(() -> shortTimeoutClient.raw().scan(KeyRange.ALL, 10));
         assertUnavailable(() -> shortTimeoutClient.cas().get(KEY));
@@ -98,6 +108,8 @@ class QuorumLossIT {
         assertThat(cli.exitCode()).as(cli.toString()).isEqualTo(5);
         assertThat(cluster.cli().run("raw", "get", "k", "--stale").stdout()).isEqualTo("old");
 
+        assertReportedAsUnavailable(survivor);
+
         cluster.start((survivor + 1) % SERVERS);
 
         await("writes to resume in " + cluster)
@@ -106,8 +118,46 @@ class QuorumLossIT {
         assertThat(db.raw().get(KEY)).contains(NEW);
         assertThat(db.raw().get(Bytes.utf8("other"))).isEmpty();
         assertThat(db.cas().put(KEY, 1, NEW)).isEqualTo(new CasResult.Swapped(2));
+        awaitHealth(0, "degraded", "region 1 is under-replicated: 2 of 3 replicas");
+        await().atMost(FlareProcess.DEADLINE)
+                .until(() -> grpcHealth(survivor) == ServingStatus.SERVING);
+
         cluster.startAll();
         ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
+        awaitHealth(0, "healthy");
+    }
+
+    private void assertReportedAsUnavailable(int survivor) {
+
+        assertThat(cluster.cli().run("status").exitCode()).isEqualTo(5);
+        awaitHealth(5, "unavailable", "region 1 is unavailable: it has no leader");
+        assertThat(db.cluster().regions().getFirst().leaderStoreId()).isEmpty();
+        await().atMost(FlareProcess.DEADLINE)
+                .until(() -> grpcHealth(survivor) == ServingStatus.NOT_SERVING);
+    }
+
+    private void awaitHealth(int exitCode, String... fragments) {
+        await().atMost(FlareProcess.DEADLINE)
+                .untilAsserted(() -> {
+                    FlareProcess.ProcessResult health = cluster.cli().run("health");
+                    assertThat(health.stdout()).contains(fragments);
+                    assertThat(health.exitCode()).isEqualTo(exitCode);
+                });
+    }
+
+    private ServingStatus grpcHealth(int server) {
+        String address =
+                ClusterInfoMapper.requireStore(db.cluster().stores(), cluster.storeId(server))
+                        .address();
+        ManagedChannel channel =
+                Grpc.newChannelBuilder(address, InsecureChannelCredentials.create()).build();
+        try {
+            return HealthGrpc.newBlockingStub(channel)
+                    .check(HealthCheckRequest.getDefaultInstance())
+                    .getStatus();
+        } finally {
+            channel.shutdownNow();
+        }
     }
 
     private boolean isWritable() {

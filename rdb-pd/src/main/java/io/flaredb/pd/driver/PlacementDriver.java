@@ -246,11 +246,12 @@ public final class PlacementDriver implements AutoCloseable {
      */
     public void markStoreUp(StoreHeartbeatRequest request) {
         requireCluster(request.getClusterId());
-        RequestLimits.check(request.getStats());
+        RequestLimits.check(request);
         StoreRecord store = requireActive(state.current(), request.getStoreId());
         requireAddress(store, StoreRegistration.canonical(request.getAddress()));
         requireIncarnation(store, request.getIncarnation());
         liveness.recordHeartbeat(request.getStoreId());
+        regionStats.update(request);
     }
 
     /**
@@ -454,7 +455,7 @@ public final class PlacementDriver implements AutoCloseable {
     /** Adds the region's statistics and store addresses to a stored route. */
     private RegionRoute withDetails(ClusterState state, RegionRoute route) {
         RegionRoute.Builder builder = route.toBuilder();
-        regionStats.addTo(builder);
+        regionStats.addTo(builder, state.config().getReplicas());
         for (Peer peer : route.getRegion().getPeersList()) {
             StoreRecord store = state.stores().get(peer.getStoreId());
             if (store != null) {

@@ -1,22 +1,43 @@
 package io.flaredb.pd.driver;
 
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.RegionHealth;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Caches the statistics from each region's latest heartbeat. They are not persisted, because they
- * change constantly and the next heartbeat restores them. Thread-safe.
+ * Caches what the latest heartbeats report about each region, and derives the region's health from
+ * it. Nothing is persisted, because the next heartbeats restore it. Thread-safe.
  */
 final class RegionStatsCache {
-    private record Stats(long appliedIndex, long sizeBytes) {}
+    /**
+     * A follower that reports no leader may itself be cut off. Its report counts only if the leader
+     * has been silent for this long, which is more than the default heartbeat interval.
+     */
+    private static final long LEADER_SILENCE_NANOS = TimeUnit.SECONDS.toNanos(3);
 
-    // by region ID
-    private final Map<Long, Stats> latest = new ConcurrentHashMap<>();
-    private final HeartbeatTracker leaders; // keyed by region ID instead of store ID
+    private record LeaderReport(
+            long nanos, long appliedIndex, long sizeBytes, Set<Long> unresponsivePeerIds) {}
+
+    private record StoreReport(long nanos, boolean writable, Set<Long> leaderlessRegionIds) {}
+
+    private final Map<Long, LeaderReport> byRegion = new ConcurrentHashMap<>();
+    private final Map<Long, StoreReport> byStore = new ConcurrentHashMap<>();
+    private final LongSupplier nanoClock;
+    private final long timeoutNanos;
+    private final long createdNanos;
 
     /**
      * Creates an empty cache.
@@ -24,26 +45,128 @@ final class RegionStatsCache {
      * @param timeout how long after a heartbeat a region is considered to have a leader
      */
     RegionStatsCache(LongSupplier nanoClock, Duration timeout) {
-        leaders = new HeartbeatTracker(nanoClock, timeout);
+        this.nanoClock = nanoClock;
+        this.timeoutNanos = timeout.toNanos();
+        this.createdNanos = nanoClock.getAsLong();
     }
 
     /** Records a heartbeat from the region's current leader. */
     void update(RegionHeartbeatRequest heartbeat) {
-        latest.put(
+        byRegion.put(
                 heartbeat.getRegion().getId(),
-                new Stats(heartbeat.getAppliedIndex(), heartbeat.getApproximateSizeBytes()));
-        leaders.recordHeartbeat(heartbeat.getRegion().getId());
+                new LeaderReport(
+                        nanoClock.getAsLong(),
+                        heartbeat.getAppliedIndex(),
+                        heartbeat.getApproximateSizeBytes(),
+                        heartbeat.getRegion().getPeersList().stream()
+                                .map(Peer::getId)
+                                .filter(heartbeat.getUnresponsivePeerIdsList()::contains)
+                                .collect(Collectors.toUnmodifiableSet())));
+    }
+
+    /** Records a heartbeat from a registered store. */
+    void update(StoreHeartbeatRequest heartbeat) {
+        byStore.put(
+                heartbeat.getStoreId(),
+                new StoreReport(
+                        nanoClock.getAsLong(),
+                        heartbeat.getStats().getWritable(),
+                        Set.copyOf(heartbeat.getLeaderlessRegionIdsList())));
     }
 
     /** Returns whether the region's leader has sent a heartbeat within the timeout. */
     boolean hasLeader(long regionId) {
-        return leaders.isUp(regionId);
+        LeaderReport report = byRegion.get(regionId);
+        return report != null && nanoClock.getAsLong() - report.nanos() <= timeoutNanos;
     }
 
-    void addTo(RegionRoute.Builder route) {
-        Stats stats = latest.get(route.getRegion().getId());
-        if (stats != null) {
-            route.setAppliedIndex(stats.appliedIndex()).setApproximateSizeBytes(stats.sizeBytes());
+    /** Returns the IDs of the peers that did not respond to the leader at its last heartbeat. */
+    Set<Long> unresponsivePeerIds(long regionId) {
+        LeaderReport report = byRegion.get(regionId);
+        return report == null ? Set.of() : report.unresponsivePeerIds();
+    }
+
+    /**
+     * Adds the statistics and the health to a stored route, and removes a leader that has stopped
+     * leading.
+     *
+     * @param replicas the configured number of replicas
+     */
+    void addTo(RegionRoute.Builder route, int replicas) {
+        LeaderReport report = byRegion.get(route.getRegion().getId());
+        if (report != null) {
+            route.setAppliedIndex(report.appliedIndex())
+                    .setApproximateSizeBytes(report.sizeBytes());
         }
+        if (isLeaderless(route, report)) {
+            route.clearLeader()
+                    .setHealth(RegionHealth.REGION_HEALTH_UNAVAILABLE)
+                    .setProblem(
+                            "it has no leader; a majority of its replicas on %s must be running and connected"
+                                    .formatted(names(route.getRegion().getPeersList())));
+        } else if (report != null) {
+            addHealth(route, report, replicas);
+        }
+    }
+
+    private boolean isLeaderless(RegionRoute.Builder route, @Nullable LeaderReport leader) {
+        long lastLedNanos = leader == null ? createdNanos : leader.nanos();
+        long silentNanos = nanoClock.getAsLong() - lastLedNanos;
+        if (silentNanos > timeoutNanos) {
+            return true;
+        }
+        for (Peer peer : route.getRegion().getPeersList()) {
+            StoreReport store = byStore.get(peer.getStoreId());
+            if (store != null
+                    && store.nanos() - lastLedNanos > 0
+                    && store.leaderlessRegionIds().contains(route.getRegion().getId())
+                    && (peer.equals(route.getLeader()) || silentNanos > LEADER_SILENCE_NANOS)) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    private void addHealth(RegionRoute.Builder route, LeaderReport report, int replicas) {
+        Region region = route.getRegion();
+        int peers = region.getPeersCount();
+        Predicate<Peer> isUnresponsive =
+                peer -> report.unresponsivePeerIds().contains(peer.getId());
+        List<Peer> unresponsive = region.getPeersList().stream().filter(isUnresponsive).toList();
+        List<Peer> readOnly =
+                region.getPeersList().stream()
+                        .filter(isUnresponsive.negate().and(this::isReadOnly))
+                        .toList();
+        int working = peers - unresponsive.size() - readOnly.size();
+        if (working == peers && peers >= replicas) {
+            route.setHealth(RegionHealth.REGION_HEALTH_HEALTHY);
+            return;
+        }
+        StringBuilder problem =
+                new StringBuilder(
+                        "%d of %d replicas can store writes"
+                                .formatted(working, Math.max(peers, replicas)));
+        if (!unresponsive.isEmpty()) {
+            problem.append("; no response from ").append(names(unresponsive));
+        }
+        if (!readOnly.isEmpty()) {
+            problem.append("; the disk is full or failing on ").append(names(readOnly));
+        }
+        route.setProblem(problem.toString())
+                .setHealth(
+                        working > peers / 2
+                                ? RegionHealth.REGION_HEALTH_UNDER_REPLICATED
+                                : RegionHealth.REGION_HEALTH_UNAVAILABLE);
+    }
+
+    private boolean isReadOnly(Peer peer) {
+        StoreReport store = byStore.get(peer.getStoreId());
+        return store != null && !store.writable();
+    }
+
+    private static String names(List<Peer> peers) {
+        return peers.stream()
+                .map(peer -> Long.toUnsignedString(peer.getStoreId()))
+                .collect(Collectors.joining(", ", peers.size() == 1 ? "store " : "stores ", ""));
     }
 }

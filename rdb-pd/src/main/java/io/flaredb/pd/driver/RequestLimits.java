@@ -4,6 +4,7 @@ import com.google.protobuf.MessageLite;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
+import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreStats;
 
 /** Rejects oversized fields and implausible numbers before the placement driver stores them. */
@@ -23,9 +24,16 @@ final class RequestLimits {
 
     private static final int MAX_STATS_BYTES = 256;
 
+    private static final int MAX_LEADERLESS_REGIONS = 4_096;
+
     private RequestLimits() {}
 
-    static void check(StoreStats stats) {
+    static void check(StoreHeartbeatRequest heartbeat) {
+        checkAtMost(
+                "the number of leaderless_region_ids",
+                heartbeat.getLeaderlessRegionIdsCount(),
+                MAX_LEADERLESS_REGIONS);
+        StoreStats stats = heartbeat.getStats();
         checkSize("stats", stats, MAX_STATS_BYTES);
         checkLogPosition(stats.getLogPosition());
         checkAtMost("used_bytes", stats.getUsedBytes(), MAX_COUNTER);

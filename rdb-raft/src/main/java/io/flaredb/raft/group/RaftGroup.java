@@ -185,6 +185,19 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     }
 
     /**
+     * Returns the {@link #voters} that have not responded within 90% of the election timeout. The
+     * list is empty during a leader's first election timeout.
+     *
+     * @throws NotLeaderException if this replica is not the leader
+     * @throws ClosedException if this replica is not running
+     */
+    public List<RaftPeer> unresponsiveVoters() {
+        List<RaftPeer> voters = voters();
+        List<RaftPeer> alive = asLeader(Node::listAlivePeers);
+        return voters.stream().filter(voter -> !alive.contains(voter)).toList();
+    }
+
+    /**
      * Returns whether too few followers have disk space to commit more data together with this
      * leader. Cheap enough for every write.
      */

@@ -9,7 +9,6 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine;
-import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
@@ -28,8 +27,6 @@ public final class WriteAdmission {
      */
     private static final long MAX_IN_FLIGHT_BYTES =
             Math.min(64L << 20, Runtime.getRuntime().maxMemory() / 16);
-
-    private static final Duration DISK_FULL_BACKOFF = Duration.ofMillis(200);
 
     private final StorageEngine engine;
     private final RequestMemoryBudget budget = new RequestMemoryBudget(MAX_IN_FLIGHT_BYTES);
@@ -68,24 +65,14 @@ public final class WriteAdmission {
     /** Lets only commands that add no data use the reserved disk space. */
     private void checkDiskSpace(RegionPeer region, RaftCommand command, int sizeBytes) {
         DiskSpaceMonitor space = engine.replicas().diskSpace();
-        if (!space.isLow()) {
+        if (command.addsData()) {
+            region.checkSpaceForData();
+        } else if (!space.isLow()) {
             engine.replicas().checkWritable();
-            // An entry that cannot commit would block the deletes that follow it in the log.
-            if (region.lacksQuorumWithDiskSpace() && command.addsData()) {
-                throw RegionErrors.storeNotWritable(
-                        "disk full on too many other replicas of region " + region.id());
-            }
-        } else if (!command.addsData()) {
-            if (!space.tryUseReserve(budget.reservedBytes() + sizeBytes)) {
-                throw RegionErrors.serverIsBusy(
-                        DISK_FULL_BACKOFF,
-                        "disk full, and the space reserved for deletes is exhausted");
-            }
-        } else if (!region.successorsWithDiskSpace().isEmpty()) {
+        } else if (!space.tryUseReserve(budget.reservedBytes() + sizeBytes)) {
             throw RegionErrors.serverIsBusy(
-                    DISK_FULL_BACKOFF, "disk full; leadership is moving to another store");
-        } else {
-            engine.replicas().checkWritable();
+                    RegionErrors.DISK_FULL_BACKOFF,
+                    "disk full, and the space reserved for deletes is exhausted");
         }
     }
 

@@ -49,6 +49,9 @@ public final class HeartbeatTask implements Runnable {
     /** The number of heartbeats after which a leaderless replica checks its membership with PD. */
     private static final int MAX_LEADERLESS_HEARTBEATS = 5;
 
+    /** PD's limit. It detects further leaderless regions by their missing heartbeats. */
+    private static final int MAX_LEADERLESS_REGIONS = 4_096;
+
     /** Well below the 10 s without a heartbeat after which a store may be replaced. */
     private static final long MAX_HEARTBEAT_GAP_NANOS = TimeUnit.SECONDS.toNanos(2);
 
@@ -205,6 +208,7 @@ public final class HeartbeatTask implements Runnable {
                         .setStoreId(self.storeId())
                         .setAddress(address)
                         .setIncarnation(incarnation)
+                        .addAllLeaderlessRegionIds(leaderlessRegionIds())
                         .setStats(
                                 StoreStats.newBuilder()
                                         .setCapacityBytes(stats.diskBytes())
@@ -215,6 +219,14 @@ public final class HeartbeatTask implements Runnable {
                                         .setWritable(engine.replicas().notWritableReason() == null))
                         .build());
         lastHeartbeatNanos = clock.nanoTime();
+    }
+
+    private List<Long> leaderlessRegionIds() {
+        return regions.all().stream()
+                .filter(region -> region.state().leader() == null)
+                .limit(MAX_LEADERLESS_REGIONS)
+                .map(region -> region.id().value())
+                .toList();
     }
 
     /**
@@ -288,6 +300,7 @@ public final class HeartbeatTask implements Runnable {
                         .setRegion(region.descriptor())
                         .setLeader(region.self())
                         .setTerm(term)
+                        .addAllUnresponsivePeerIds(region.unresponsivePeerIds())
                         .setIncarnation(incarnation)
                         .setAppliedIndex(engine.appliedIndex(region.id()))
                         .setApproximateSizeBytes(sizes.getOrDefault(region.id(), 0L))

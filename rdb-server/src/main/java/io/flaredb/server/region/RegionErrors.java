@@ -22,6 +22,9 @@ import org.jspecify.annotations.Nullable;
 
 /** Creates the {@link RegionException}s with which a store rejects requests. */
 public final class RegionErrors {
+    /** How long a client waits before it retries a write that a full disk has delayed. */
+    public static final Duration DISK_FULL_BACKOFF = Duration.ofMillis(200);
+
     private static final Duration DEFAULT_BACKOFF = Duration.ofMillis(20);
 
     private RegionErrors() {}

@@ -240,6 +240,49 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
                         failure -> CompletableFuture.failedFuture(RegionErrors.of(this, failure)));
     }
 
+    /** Returns the IDs of the peers that do not respond to this leader. Empty on a follower. */
+    public List<Long> unresponsivePeerIds() {
+        RaftGroup<ApplyResult> running = group;
+        try {
+            return running == null
+                    ? List.of()
+                    : running.unresponsiveVoters().stream().map(voter -> voter.peerId()).toList();
+        } catch (RaftFailure notLeader) {
+            return List.of();
+        }
+    }
+
+    /**
+     * Returns a future that completes if this leader could commit a write now. It writes nothing.
+     *
+     * @see #checkSpaceForData
+     */
+    public CompletableFuture<Long> confirmWritable() {
+        checkSpaceForData();
+        return readIndex(Consistency.READ_INDEX);
+    }
+
+    /**
+     * Checks that this leader and a majority have the disk space for a write that adds data.
+     *
+     * @throws io.flaredb.storage.NotWritableException if this store's disk is nearly full
+     * @throws RegionException ServerIsBusy, if another replica is about to take over for that
+     *     reason; StoreNotWritable, if too many followers have full disks
+     */
+    public void checkSpaceForData() {
+        if (engine.replicas().diskSpace().isLow() && !successorsWithDiskSpace().isEmpty()) {
+            throw RegionErrors.serverIsBusy(
+                    RegionErrors.DISK_FULL_BACKOFF,
+                    "disk full; leadership is moving to another store");
+        }
+        engine.replicas().checkWritable();
+        // An entry that cannot commit would block the deletes that follow it in the log.
+        if (lacksQuorumWithDiskSpace()) {
+            throw RegionErrors.storeNotWritable(
+                    "disk full on too many other replicas of region " + id);
+        }
+    }
+
     /** Returns whether this replica leads and too few followers have disk space for more data. */
     public boolean lacksQuorumWithDiskSpace() {
         RaftGroup<ApplyResult> running = group;

@@ -6,6 +6,8 @@ import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.AddPeerRequest;
 import io.flaredb.proto.region.AddPeerResponse;
+import io.flaredb.proto.region.CheckWritableRequest;
+import io.flaredb.proto.region.CheckWritableResponse;
 import io.flaredb.proto.region.ComputeHashRequest;
 import io.flaredb.proto.region.ComputeHashResponse;
 import io.flaredb.proto.region.CreateReplicaRequest;
@@ -130,6 +132,20 @@ public final class RegionService extends FlareRegionImplBase {
                             .setCheckId(checkId)
                             .setRegion(region.descriptor())
                             .build();
+                });
+    }
+
+    @Override
+    public void checkWritable(
+            CheckWritableRequest request, StreamObserver<CheckWritableResponse> out) {
+        run(
+                request,
+                request.getContext().getClusterId(),
+                out,
+                error -> CheckWritableResponse.newBuilder().setRegionError(error).build(),
+                () -> {
+                    router.leader(request.getContext()).confirmWritable().join();
+                    return CheckWritableResponse.getDefaultInstance();
                 });
     }
 
