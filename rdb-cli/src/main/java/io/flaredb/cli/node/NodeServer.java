@@ -175,6 +175,7 @@ final class NodeServer implements AutoCloseable {
         pd.describeClusterWith(store::clusterInfo);
         pd.serveRaftWith(store.rpc()::add);
         pd.start(store.address().toString());
+        pdServices.reportHealthTo(store.rpc());
         store.rpc().add(init);
     }
 

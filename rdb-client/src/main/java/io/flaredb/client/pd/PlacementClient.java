@@ -22,6 +22,7 @@ import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.GetRegionRequest;
 import io.flaredb.proto.pd.GetRegionResponse;
 import io.flaredb.proto.pd.ListStoresRequest;
+import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RemoveStoreRequest;
@@ -31,16 +32,19 @@ import io.grpc.MethodDescriptor;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.function.LongFunction;
+import java.util.stream.Stream;
 
 /** Queries the placement driver for cluster, store and region metadata. Thread-safe. */
 public final class PlacementClient {
     private static final int REGIONS_PER_CALL = 1_000;
+    private static final long MEMBER_PROBE_NANOS = Duration.ofSeconds(1).toNanos();
 
     private final PdConnection connection;
     private final RetryLoop retry;
@@ -83,6 +87,40 @@ public final class PlacementClient {
                         deadline,
                         attempt -> connection.locator().anyServer(attempt.remainingNanos()))
                 .thenApply(server -> server.info());
+    }
+
+    /** Returns a sentence about each known member that does not respond as that member. */
+    public CompletableFuture<List<String>> unreachableMembers(Deadline deadline) {
+        return clusterInfo(deadline)
+                .thenCompose(info -> {
+                    CompletableFuture<List<String>> all =
+                            CompletableFuture.completedFuture(List.of());
+                    for (PdMember member : info.getMembersList()) {
+                        all =
+                                all.thenCombine(
+                                        probe(member),
+                                        (others, own) ->
+                                                Stream.concat(others.stream(), own.stream())
+                                                        .toList());
+                    }
+                    return all;
+                });
+    }
+
+    private CompletableFuture<Optional<String>> probe(PdMember member) {
+        String name =
+                "PD member " + Long.toUnsignedString(member.getId()) + " at " + member.getAddress();
+        return Futures.started(
+                        () -> connection.clusterInfo(member.getAddress(), MEMBER_PROBE_NANOS))
+                .handle((info, error) -> {
+                    if (error != null) {
+                        return Optional.of(name + " does not respond");
+                    }
+                    return info.getResponder().getId() == member.getId()
+                            ? Optional.empty()
+                            : Optional.of(
+                                    name + " is gone: the server there does not have its data");
+                });
     }
 
     /**

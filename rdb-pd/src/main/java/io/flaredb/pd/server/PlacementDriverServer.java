@@ -102,6 +102,7 @@ public final class PlacementDriverServer implements AutoCloseable {
             server.close();
             throw e;
         }
+        services.reportHealthTo(rpc);
         rpc.becomeReady();
         return server;
     }
