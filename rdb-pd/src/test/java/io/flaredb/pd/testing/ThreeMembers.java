@@ -16,6 +16,7 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.TimeSource;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
+import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.MetadataUtils;
 import java.nio.file.Path;
@@ -146,7 +147,11 @@ public final class ThreeMembers implements AutoCloseable {
     }
 
     private Running running(int id) {
-        return Objects.requireNonNull(running.get(id), "the member is stopped");
+        Running member = running.get(id);
+        if (member == null) {
+            throw Status.UNAVAILABLE.withDescription("the member is stopped").asRuntimeException();
+        }
+        return member;
     }
 
     public PdNode node(int id) {
