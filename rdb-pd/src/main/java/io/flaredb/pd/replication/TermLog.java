@@ -13,9 +13,8 @@ import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.raftlog.RaftLog;
-import java.util.HashSet;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Supplier;
@@ -30,7 +29,10 @@ final class TermLog implements MetadataLog {
     private final RaftLog raftLog;
     private final DiskSpaceMonitor space;
     private final Supplier<PlacementDriverException.NotLeader> notLeader;
-    private final Set<CompletableFuture<Boolean>> inFlight = new HashSet<>(); // guarded by this
+
+    /** Guarded by this. */
+    private final List<CompletableFuture<Boolean>> inFlight = new ArrayList<>();
+
     private volatile boolean closed;
 
     TermLog(
@@ -92,7 +94,7 @@ final class TermLog implements MetadataLog {
             throw failure(e.getCause() instanceof RuntimeException cause ? cause : e);
         } finally {
             synchronized (this) {
-                inFlight.remove(outcome);
+                inFlight.removeIf(CompletableFuture::isDone);
             }
         }
     }

@@ -1,5 +1,6 @@
 package io.flaredb.fuzz;
 
+import io.flaredb.fuzz.format.PdLogEntryTarget;
 import io.flaredb.fuzz.format.RaftCommandTarget;
 import io.flaredb.fuzz.format.StoreRecordsTarget;
 import io.flaredb.fuzz.format.WalTarget;
@@ -41,6 +42,7 @@ final class FuzzTargets {
         TARGETS.put("sessions", directory -> new SessionsTarget());
         TARGETS.put("store-records", directory -> new StoreRecordsTarget());
         TARGETS.put("pd-metadata", PdMetadataTarget::new);
+        TARGETS.put("pd-log-entry", directory -> new PdLogEntryTarget());
         TARGETS.put("segment-log", SegmentLogTarget::new);
         TARGETS.put("rocksdb-log", RocksLogTarget::new);
         TARGETS.put("wal", WalTarget::new);
