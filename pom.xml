@@ -24,8 +24,8 @@
     <module>rdb-jraft</module>
     <module>rdb-raft</module>
     <module>rdb-pd</module>
-    <module>rdb-server</module>
     <module>rdb-client</module>
+    <module>rdb-server</module>
     <module>rdb-embedded</module>
     <module>tools/bench</module>
     <module>rdb-cli</module>

@@ -40,6 +40,10 @@
       <artifactId>rdb-raft</artifactId>
     </dependency>
     <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-client</artifactId>
+    </dependency>
+    <dependency>
       <groupId>io.grpc</groupId>
       <artifactId>grpc-netty-shaded</artifactId>
     </dependency>

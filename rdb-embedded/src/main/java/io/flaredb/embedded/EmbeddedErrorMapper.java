@@ -56,7 +56,7 @@ final class EmbeddedErrorMapper {
         Throwable cause = failure.cause();
         return switch (failure.code()) {
             case INVALID_ARGUMENT -> new InvalidRequestException(message, cause);
-            case PERMISSION_DENIED, FAILED_PRECONDITION ->
+            case PERMISSION_DENIED, FAILED_PRECONDITION, RESOURCE_EXHAUSTED, ABORTED ->
                     new RequestRejectedException(message, cause);
             case DATA_LOSS -> new CorruptionException(message, cause);
             case UNAVAILABLE, CANCELLED, UNKNOWN -> new RetryableException(message, 0, cause);
@@ -71,7 +71,12 @@ final class EmbeddedErrorMapper {
     /** An unknown outcome here cannot be resolved, because the store has stopped. */
     static RuntimeException ofWrite(RequestFailure failure) {
         return switch (failure.code()) {
-            case INVALID_ARGUMENT, PERMISSION_DENIED, FAILED_PRECONDITION -> ofRead(failure);
+            case INVALID_ARGUMENT,
+                    PERMISSION_DENIED,
+                    FAILED_PRECONDITION,
+                    RESOURCE_EXHAUSTED,
+                    ABORTED ->
+                    ofRead(failure);
             case UNAVAILABLE, CANCELLED, UNKNOWN, DATA_LOSS, INTERNAL ->
                     unknown(failure.message(), failure.cause(), null);
         };

@@ -76,7 +76,7 @@ class ArchitectureTest {
         "kv,       'bytes storage'",
         "raft,     'bytes proto rpc storage'",
         "pd,       'bytes proto rpc storage raft'",
-        "server,   'bytes proto rpc storage kv raft'",
+        "server,   'bytes proto rpc storage kv raft client'",
         "client,   'bytes proto'",
         "embedded, 'bytes proto rpc storage pd server client'",
         "bench,    'bytes client'",

@@ -12,6 +12,7 @@ import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.placement.GrpcPdClient;
 import io.flaredb.server.placement.PdException;
+import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.rpc.KvService;
 import io.flaredb.server.rpc.RegionService;
 import io.flaredb.server.rpc.StoreService;
@@ -56,6 +57,7 @@ public final class StoreServer implements AutoCloseable {
     private final EventLoops loops;
     private final List<HostAndPort> endpoints;
     private final GrpcPdClient pd;
+    private final KvProxy proxy;
 
     private volatile boolean addressVerified;
     private volatile @Nullable Thread backgroundJoin; // set if the store was ready before bootstrap
@@ -106,6 +108,11 @@ public final class StoreServer implements AutoCloseable {
                                 .toList()
                         : endpoints;
         pd = new GrpcPdClient(this.endpoints, options.environment().channelCredentials());
+        proxy =
+                new KvProxy(
+                        this.endpoints,
+                        options.environment().channelCredentials(),
+                        options.readLimits().maxResponseBytes());
     }
 
     /** Starts a store that advertises its listen address. */
@@ -257,6 +264,8 @@ public final class StoreServer implements AutoCloseable {
                     node.start();
                     node.detectStalls(loops);
                     server.setHealthCondition(FlareKvGrpc.SERVICE_NAME, node::hasQuorum);
+                    proxy.bindTo(node.identity().clusterId());
+                    node.handler().forwardWith(proxy);
                     return true;
                 }
                 if (bootstrapTimeout != null
@@ -365,7 +374,8 @@ public final class StoreServer implements AutoCloseable {
             joining.interrupt();
             Uninterruptibles.joinUninterruptibly(joining);
         }
-        node.drain(); // first, so that clients are still redirected to the new leaders
+        proxy.close(); // first, because forwarded requests may be addressed to this store
+        node.drain(); // while listening, so that clients are still redirected to the new leaders
         server.stopAccepting();
         kvService.shutdownStreams();
         finishOtherServices.run();

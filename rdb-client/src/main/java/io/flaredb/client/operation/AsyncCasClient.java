@@ -10,7 +10,6 @@ import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.IncrementResult;
-import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
@@ -26,7 +25,6 @@ import io.flaredb.client.spi.RegionRef;
 import io.flaredb.client.spi.WriteOutcomes;
 import io.flaredb.proto.kv.CasBatchGetRequest;
 import io.flaredb.proto.kv.CasBatchGetResponse;
-import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasIncrementRequest;
@@ -281,53 +279,11 @@ public final class AsyncCasClient implements AsyncCasKv {
         return runner.start(deadline -> {
             List<CasOperation> batch = List.copyOf(operations);
             ArgumentValidator.checkCasBatch(batch);
-            return writeBatch(batch, deadline);
+            List<Bytes> keys = batch.stream().map(CasOperation::key).toList();
+            return new BatchWriter(kv, deadline)
+                    .swapAll(keys, batch.stream().map(KvMessageMapper::toProto).toList())
+                    .thenApply(response -> KvMessageMapper.toResult(keys, response));
         });
-    }
-
-    private CompletableFuture<CasBatchResult> writeBatch(
-            List<CasOperation> operations, Deadline deadline) {
-        List<Bytes> keys = operations.stream().map(CasOperation::key).toList();
-        var messages = operations.stream().map(KvMessageMapper::toProto).toList();
-        CompletableFuture<CasBatchResult> write =
-                kv.write(
-                        new KvWrite<>(
-                                KvMethod.CAS_BATCH,
-                                keys,
-                                (region, id) -> {
-                                    CrossRegionException.check(region, keys);
-                                    return CasBatchRequest.newBuilder()
-                                            .setContext(region.context())
-                                            .setRequestId(id)
-                                            .addAllOperations(messages)
-                                            .build();
-                                },
-                                response -> KvMessageMapper.toResult(keys, response),
-                                WriteOutcome.Batch::new),
-                        deadline);
-        return CrossRegionException.recover(
-                write, crossRegion -> rejectBatch(operations, crossRegion, deadline));
-    }
-
-    /** Rejects a batch that spans regions, or retries it if the cached boundaries were outdated. */
-    private CompletableFuture<CasBatchResult> rejectBatch(
-            List<CasOperation> operations, CrossRegionException crossRegion, Deadline deadline) {
-        return kv.locate(crossRegion.outsideKey(), deadline)
-                .thenCompose(other -> {
-                    if (other.regionId() == crossRegion.regionId()) {
-                        return writeBatch(operations, deadline);
-                    }
-                    throw new InvalidRequestException(
-                            "batch spans regions: key "
-                                    + operations.get(0).key()
-                                    + " is in region "
-                                    + Long.toUnsignedString(crossRegion.regionId())
-                                    + ", key "
-                                    + crossRegion.outsideKey()
-                                    + " in region "
-                                    + Long.toUnsignedString(other.regionId())
-                                    + "; all keys must be in one region");
-                });
     }
 
     @Override

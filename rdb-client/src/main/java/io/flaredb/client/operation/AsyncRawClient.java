@@ -15,7 +15,6 @@ import io.flaredb.client.spi.KvWrite;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawBatchGetRequest;
 import io.flaredb.proto.kv.RawBatchGetResponse;
-import io.flaredb.proto.kv.RawBatchPutRequest;
 import io.flaredb.proto.kv.RawDeleteRequest;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawPutRequest;
@@ -192,40 +191,7 @@ public final class AsyncRawClient implements AsyncRawKv {
                 batch.add(new KeyValue(entry.getKey(), entry.getValue()));
             }
             ArgumentValidator.checkBatch(batch.size(), sizeBytes);
-            return putAll(batch, deadline);
+            return new BatchWriter(kv, deadline).putAll(batch);
         });
-    }
-
-    private CompletableFuture<Void> putAll(List<KeyValue> entries, Deadline deadline) {
-        return RegionSplitter.group(kv, entries, KeyValue::key, deadline)
-                .thenCompose(groups ->
-                        MultiRegionWrite.all(
-                                groups.stream()
-                                        .map(group -> putInRegion(group, deadline))
-                                        .toList()));
-    }
-
-    private MultiRegionWrite.Part putInRegion(List<KeyValue> entries, Deadline deadline) {
-        List<Bytes> keys = entries.stream().map(KeyValue::key).toList();
-        CompletableFuture<Void> write =
-                kv.write(
-                        KvWrite.withoutResult(
-                                KvMethod.RAW_BATCH_PUT,
-                                keys,
-                                (region, id) -> {
-                                    CrossRegionException.check(region, keys);
-                                    return RawBatchPutRequest.newBuilder()
-                                            .setContext(region.context())
-                                            .setRequestId(id)
-                                            .addAllEntries(
-                                                    entries.stream()
-                                                            .map(KvMessageMapper::toProto)
-                                                            .toList())
-                                            .build();
-                                }),
-                        deadline);
-        return MultiRegionWrite.Part.ofKeys(
-                keys,
-                CrossRegionException.recover(write, staleBoundaries -> putAll(entries, deadline)));
     }
 }

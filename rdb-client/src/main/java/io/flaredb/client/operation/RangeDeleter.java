@@ -24,7 +24,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
  * same deletion. If the region turns out to be smaller, the part is split again, but only if no
  * attempt can have been applied. Otherwise {@link KvSender#write} reports an unknown outcome.
  */
-final class RangeDeleter {
+public final class RangeDeleter {
     /** Limits the load of one deletion on the stores. The remaining parts wait for a free slot. */
     static final int MAX_CONCURRENT_REGIONS = 16;
 
@@ -32,7 +32,7 @@ final class RangeDeleter {
     private final KvMethod<DeleteRangeRequest, DeleteRangeResponse> method;
     private final Deadline deadline;
 
-    RangeDeleter(
+    public RangeDeleter(
             KvSender kv,
             KvMethod<DeleteRangeRequest, DeleteRangeResponse> method,
             Deadline deadline) {
@@ -42,7 +42,7 @@ final class RangeDeleter {
     }
 
     /** Locates all regions before the first write, so a failed lookup deletes nothing. */
-    CompletableFuture<Void> delete(KeyRange range) {
+    public CompletableFuture<Void> delete(KeyRange range) {
         ArgumentValidator.checkRange(range);
         return RegionSplitter.split(kv, range, deadline).thenCompose(this::deleteAll);
     }

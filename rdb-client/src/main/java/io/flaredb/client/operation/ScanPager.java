@@ -43,8 +43,8 @@ public final class ScanPager {
      *
      * @param resumeKey null if the region has no more keys in the requested range
      */
-    record Chunk<E>(List<E> entries, @Nullable Bytes resumeKey) {
-        Chunk(List<E> entries, boolean hasResumeKey, ByteString resumeKey) {
+    public record Chunk<E>(List<E> entries, @Nullable Bytes resumeKey) {
+        public Chunk(List<E> entries, boolean hasResumeKey, ByteString resumeKey) {
             this(entries, hasResumeKey ? toBytes(resumeKey) : null);
         }
     }
@@ -54,7 +54,7 @@ public final class ScanPager {
      *
      * @param request builds the request for the part of the range that is in the region
      */
-    static <Q, R, E> CompletableFuture<Page<E>> readPage(
+    public static <Q, R, E> CompletableFuture<Page<E>> readPage(
             KvSender kv,
             KvMethod<Q, R> method,
             KeyRange range,
@@ -168,20 +168,32 @@ public final class ScanPager {
             Deadline deadline) {
         PageReader<Long> partialCounts =
                 (remaining, unusedLimit, unusedDeadline) ->
-                        readPage(
-                                kv,
-                                method,
-                                remaining,
-                                false,
-                                ScanPager::countRequest,
-                                response ->
-                                        new Chunk<>(
-                                                List.of(response.getCount()),
-                                                response.hasResumeKey(),
-                                                response.getResumeKey()),
-                                deadline.renewed());
+                        countPage(kv, method, remaining, deadline.renewed());
         return all(partialCounts, range, Long.MAX_VALUE, deadline)
                 .thenApply(counts -> counts.stream().mapToLong(Long::longValue).sum());
+    }
+
+    /**
+     * Counts the first page of a range. The count is the only entry, unless no key fits in the
+     * range.
+     */
+    public static CompletableFuture<Page<Long>> countPage(
+            KvSender kv,
+            KvMethod<CountRequest, CountResponse> method,
+            KeyRange range,
+            Deadline deadline) {
+        return readPage(
+                kv,
+                method,
+                range,
+                false,
+                ScanPager::countRequest,
+                response ->
+                        new Chunk<>(
+                                List.of(response.getCount()),
+                                response.hasResumeKey(),
+                                response.getResumeKey()),
+                deadline);
     }
 
     private static CountRequest countRequest(RegionContext context, KeyRange range) {

@@ -234,7 +234,7 @@ public final class PlacementClient {
      *
      * @throws RequestRejectedException if it is already bound to another cluster
      */
-    private void pinClusterId(long responseClusterId) {
+    public void pinClusterId(long responseClusterId) {
         connection.locator().bind(responseClusterId);
         checkClusterId(responseClusterId);
     }

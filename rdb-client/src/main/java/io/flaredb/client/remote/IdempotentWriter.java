@@ -11,6 +11,7 @@ import io.flaredb.client.session.SessionExpiredException;
 import io.flaredb.client.session.SessionPool;
 import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.spi.KvWrite;
+import io.flaredb.proto.kv.RequestId;
 import java.security.SecureRandom;
 import java.util.Map;
 import java.util.Objects;
@@ -49,10 +50,14 @@ final class IdempotentWriter {
         this.retry = retry;
     }
 
-    /** Implements {@link KvSender#write}. */
+    /**
+     * Implements {@link KvSender#write}.
+     *
+     * @param callerId the request ID that the caller chose, or null to assign one
+     */
     <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
-            KvWrite<Q, R, T> write, Deadline deadline) {
-        InFlightWrite<Q, R, T> inFlight = new InFlightWrite<>(write, deadline);
+            KvWrite<Q, R, T> write, @Nullable RequestId callerId, Deadline deadline) {
+        InFlightWrite<Q, R, T> inFlight = new InFlightWrite<>(write, callerId, deadline);
         return retry.run(deadline, inFlight::attempt, inFlight);
     }
 
@@ -68,10 +73,13 @@ final class IdempotentWriter {
             implements RetryLoop.ResultMapper<R, T> {
         private final KvWrite<Q, R, T> write;
         private final RetryState state;
-        private @Nullable RequestTicket ticket; // null until the region is known
+        private final @Nullable RequestId callerId;
+        private @Nullable RequestTicket
+                ticket; // null until the region is known, and with a caller's ID
 
-        InFlightWrite(KvWrite<Q, R, T> write, Deadline deadline) {
+        InFlightWrite(KvWrite<Q, R, T> write, @Nullable RequestId callerId, Deadline deadline) {
             this.write = write;
+            this.callerId = callerId;
             this.state = new RetryState(deadline, this::onSessionExpired);
         }
 
@@ -84,10 +92,7 @@ final class IdempotentWriter {
         }
 
         private CompletableFuture<R> send(Route route) {
-            if (ticket == null) {
-                ticket = nextTicket(route);
-            }
-            Q request = write.request().apply(route, ticket.id());
+            Q request = write.request().apply(route, requestId(route));
             return stores.attempt(
                     route,
                     StoreMethod.of(write.method()),
@@ -96,8 +101,21 @@ final class IdempotentWriter {
                     state);
         }
 
+        private RequestId requestId(Route route) {
+            if (callerId != null) {
+                return callerId;
+            }
+            if (ticket == null) {
+                ticket = nextTicket(route);
+            }
+            return ticket.id();
+        }
+
         /** A new request ID is safe only if no earlier attempt can have been applied. */
         private RuntimeException onSessionExpired(SessionExpiredException expired) {
+            if (callerId != null) { // only the caller knows its earlier attempts
+                return expired;
+            }
             ticket().sessionExpired(expired.minSessionStartMs());
             if (state.mayHaveBeenApplied()) {
                 return expired;
@@ -108,7 +126,9 @@ final class IdempotentWriter {
 
         @Override
         public @Nullable T onSuccess(R response) {
-            ticket().release();
+            if (callerId == null) {
+                ticket().release();
+            }
             return write.result().apply(response);
         }
 
@@ -121,7 +141,10 @@ final class IdempotentWriter {
                         "the write was sent and may have happened, or may still happen: "
                                 + cause.getMessage(),
                         cause,
-                        new WriteResolver(leaderSender, write.keys(), ticket(), state.deadline()));
+                        callerId != null
+                                ? null
+                                : new WriteResolver(
+                                        leaderSender, write.keys(), ticket(), state.deadline()));
             }
             if (ticket != null) {
                 ticket.release();

@@ -18,6 +18,7 @@ import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.transport.Addresses;
 import io.flaredb.client.transport.ChannelPool;
 import io.flaredb.client.tso.TimestampRange;
+import io.flaredb.proto.kv.RequestId;
 import io.grpc.ChannelCredentials;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -36,7 +37,7 @@ public final class RemoteBackend implements Backend {
 
     private final RetryLoop retry;
     private final PlacementClient placement;
-    private final KvSender kv;
+    private final RemoteKvSender kv;
     private final RegionAdmin admin;
     private final StoreAdmin storeAdmin;
     private final TimestampStream timestamps;
@@ -60,7 +61,8 @@ public final class RemoteBackend implements Backend {
         StoreRpcClient stores = new StoreRpcClient(channels, locator, health, timer);
         RegionRequestSender regions = new RegionRequestSender(locator, stores, retry);
         this.kv =
-                new RemoteKvSender(regions, new IdempotentWriter(locator, stores, regions, retry));
+                new RemoteKvSender(
+                        regions, new IdempotentWriter(locator, stores, regions, retry), null);
         this.admin = new RegionAdmin(locator, regions, stores, retry);
         this.storeAdmin = new StoreAdmin(placement, channels, retry);
         this.timestamps = new TimestampStream(placement, timer);
@@ -69,6 +71,21 @@ public final class RemoteBackend implements Backend {
     @Override
     public KvSender kv() {
         return kv;
+    }
+
+    /**
+     * Returns a sender for one write whose request ID was chosen by another client. Each region
+     * that the write touches receives that ID. If its session has expired, the write fails with
+     * {@link io.flaredb.client.session.SessionExpiredException}. The other client must resolve an
+     * unknown outcome itself.
+     */
+    public KvSender kv(RequestId callerId) {
+        return new RemoteKvSender(kv.reader(), kv.writer(), callerId);
+    }
+
+    /** Restricts this backend to one cluster. Call it before the first operation. */
+    public void bindTo(long clusterId) {
+        placement.pinClusterId(clusterId);
     }
 
     @Override

@@ -6,16 +6,23 @@ import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.spi.KvWrite;
 import io.flaredb.client.spi.RegionRef;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RequestId;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** Sends key-value requests to the stores of a cluster over gRPC. Thread-safe. */
-record RemoteKvSender(RegionRequestSender reader, IdempotentWriter writer) implements KvSender {
+/**
+ * Sends key-value requests to the stores of a cluster over gRPC. Thread-safe.
+ *
+ * @param callerId the request ID of every write, or null to assign a new ID to each
+ */
+record RemoteKvSender(
+        RegionRequestSender reader, IdempotentWriter writer, @Nullable RequestId callerId)
+        implements KvSender {
     @Override
     public KvSender stale() {
-        return new RemoteKvSender(reader.stale(), writer);
+        return new RemoteKvSender(reader.stale(), writer, callerId);
     }
 
     @Override
@@ -37,6 +44,6 @@ record RemoteKvSender(RegionRequestSender reader, IdempotentWriter writer) imple
     @Override
     public <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
             KvWrite<Q, R, T> write, Deadline deadline) {
-        return writer.write(write, deadline);
+        return writer.write(write, callerId, deadline);
     }
 }

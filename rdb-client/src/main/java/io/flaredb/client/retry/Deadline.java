@@ -1,25 +1,39 @@
 package io.flaredb.client.retry;
 
 import java.time.Duration;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 
-/** The time at which an operation times out. Immutable. */
+/** The time at which an operation times out. Thread-safe. */
 public final class Deadline {
     private final long atNanos; // based on System.nanoTime
     private final Duration timeout;
+    private final @Nullable BooleanSupplier cancelled;
 
-    private Deadline(long atNanos, Duration timeout) {
-        this.atNanos = atNanos;
+    private Deadline(Duration timeout, @Nullable BooleanSupplier cancelled) {
+        this.atNanos = System.nanoTime() + timeout.toNanos();
         this.timeout = timeout;
+        this.cancelled = cancelled;
     }
 
     /** Returns a deadline that expires {@code timeout} from now. */
     public static Deadline after(Duration timeout) {
-        return new Deadline(System.nanoTime() + timeout.toNanos(), timeout);
+        return new Deadline(timeout, null);
+    }
+
+    /**
+     * Returns a deadline that also expires when the operation is cancelled. The operation then
+     * starts no further attempt, and abandons the current one at its per-attempt timeout.
+     *
+     * @param cancelled must be thread-safe and must not block
+     */
+    public static Deadline after(Duration timeout, BooleanSupplier cancelled) {
+        return new Deadline(timeout, cancelled);
     }
 
     /** Returns the remaining time, which is zero or negative once the deadline has expired. */
     public long remainingNanos() {
-        return atNanos - System.nanoTime();
+        return cancelled != null && cancelled.getAsBoolean() ? 0 : atNanos - System.nanoTime();
     }
 
     public boolean isExpired() {
@@ -28,7 +42,7 @@ public final class Deadline {
 
     /** Returns a new deadline with the same timeout, starting now. */
     public Deadline renewed() {
-        return after(timeout);
+        return new Deadline(timeout, cancelled);
     }
 
     /** Returns the total timeout. */

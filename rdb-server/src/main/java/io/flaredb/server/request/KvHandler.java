@@ -24,7 +24,8 @@ import org.jspecify.annotations.Nullable;
  *   <li>Completion: error classification and metrics.
  * </ol>
  *
- * <p>Thread-safe.
+ * <p>A request that names no region goes to the {@link RequestForwarder} after the second step.
+ * Thread-safe.
  */
 public final class KvHandler {
     private final KvOperations operations;
@@ -32,7 +33,9 @@ public final class KvHandler {
     private final WriteHandler writes;
     private final ReservationHandler reservations;
     private final Authorizer authorizer;
-    private final RequestMetrics metrics;
+    private final RequestMetrics localMetrics;
+    private final RequestMetrics forwardingMetrics;
+    private volatile @Nullable RequestForwarder forwarder; // null until the store has joined
 
     /**
      * Creates a handler.
@@ -59,7 +62,24 @@ public final class KvHandler {
                         reads);
         this.writes = new WriteHandler(router, writeAdmission, reservations, environment.clock());
         this.authorizer = authorizer;
-        this.metrics = new RequestMetrics(environment.meterRegistry());
+        this.localMetrics =
+                new RequestMetrics(
+                        environment.meterRegistry(),
+                        "flaredb.requests",
+                        "Key-value requests handled by the store");
+        this.forwardingMetrics =
+                new RequestMetrics(
+                        environment.meterRegistry(),
+                        "flaredb.forwarded.requests",
+                        "Key-value requests that the store received without a region context");
+    }
+
+    /**
+     * Starts forwarding the requests that name no region. Until then they fail with {@code
+     * UNAVAILABLE}.
+     */
+    public void forwardWith(RequestForwarder forwarder) {
+        this.forwarder = forwarder;
     }
 
     /**
@@ -70,6 +90,9 @@ public final class KvHandler {
      */
     public <Q, R> void execute(
             KvMethod<Q, R> method, Q request, RequestContext context, Responder<R> responder) {
+        RegionContext target = method.context(request);
+        boolean namesRegion = target.getRegionId() != 0;
+        RequestMetrics metrics = namesRegion ? localMetrics : forwardingMetrics;
         var inFlight =
                 new InFlightRequest<>(method, context, responder, metrics, metrics.startNanos());
         KvOperation<R> operation;
@@ -85,13 +108,43 @@ public final class KvHandler {
             inFlight.fail(denial);
             return;
         }
-        RegionContext target = method.context(request);
+        if (!namesRegion) {
+            forward(method, request, inFlight);
+            return;
+        }
         switch (operation) {
             case KvOperation.Read<R> read -> reads.read(target, read, inFlight);
             case KvOperation.Reserve<R> reserve -> reservations.reserve(target, reserve, inFlight);
             case KvOperation.Write<R> write -> writes.write(target, write, inFlight);
             case KvOperation.Resolve<R> resolve -> writes.resolve(target, resolve, inFlight);
         }
+    }
+
+    private <Q, R> void forward(KvMethod<Q, R> method, Q request, InFlightRequest<R> inFlight) {
+        RequestForwarder current = forwarder;
+        if (current == null) {
+            inFlight.fail(
+                    new RequestFailure(
+                            RequestFailure.Code.UNAVAILABLE,
+                            "the request had no effect: the store has not joined a bootstrapped cluster yet",
+                            null));
+            return;
+        }
+        current.forward(
+                method,
+                request,
+                inFlight.context(),
+                new Responder<>() {
+                    @Override
+                    public void respond(R response) {
+                        inFlight.succeed(response);
+                    }
+
+                    @Override
+                    public void fail(RequestFailure failure) {
+                        inFlight.fail(failure);
+                    }
+                });
     }
 
     /**

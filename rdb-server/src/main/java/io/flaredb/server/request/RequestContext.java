@@ -1,6 +1,7 @@
 package io.flaredb.server.request;
 
 import io.flaredb.server.admission.WriteAdmission;
+import java.time.Duration;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
@@ -17,6 +18,11 @@ public interface RequestContext {
      */
     default boolean isCancelled() {
         return false;
+    }
+
+    /** Returns the time until the caller's deadline, or null if it has set none. */
+    default @Nullable Duration remainingTime() {
+        return null;
     }
 
     /**

@@ -1,6 +1,8 @@
 package io.flaredb.server.request;
 
+import io.flaredb.client.session.SessionExpiredException;
 import io.flaredb.proto.kv.RegionError;
+import io.flaredb.proto.kv.SessionExpired;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.server.apply.ConsistencyCheckException;
@@ -20,7 +22,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * A transport-neutral error that ends a request without a response. {@link #regionErrorOf} and
- * {@link #of} are the only places where the store classifies exceptions for its callers.
+ * {@link #of} are the only places where the store classifies its own exceptions for its callers.
  *
  * @param message a human-readable explanation
  * @param cause the exception that ended the request, if there was one
@@ -35,10 +37,17 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
         INVALID_ARGUMENT,
         /** The authorizer rejected the request, which had no effect. */
         PERMISSION_DENIED,
-        /** An administrative operation could not start, and had no effect. */
+        /** The state of the cluster does not allow the request, which had no effect. */
         FAILED_PRECONDITION,
-        /** An administrative operation started but did not finish. It is safe to retry. */
+        /**
+         * A forwarded request had no effect, or an administrative operation started but did not
+         * finish. Both are safe to retry.
+         */
         UNAVAILABLE,
+        /** The store has no memory to forward the request, which had no effect. */
+        RESOURCE_EXHAUSTED,
+        /** The session of a forwarded request has expired. The request had no effect. */
+        ABORTED,
         /** A read was skipped because the caller had cancelled it. */
         CANCELLED,
         /** A write may or may not have been applied. */
@@ -47,6 +56,18 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
         DATA_LOSS,
         /** A read failed or an unexpected error occurred. The outcome of a write is unknown. */
         INTERNAL
+    }
+
+    /** Returns the details if the failure was caused by an expired session, and otherwise null. */
+    public @Nullable SessionExpired sessionExpired() {
+        for (Throwable each = cause; each != null; each = each.getCause()) {
+            if (each instanceof SessionExpiredException expired) {
+                return SessionExpired.newBuilder()
+                        .setMinSessionStartMs(expired.minSessionStartMs())
+                        .build();
+            }
+        }
+        return null;
     }
 
     /** Returns the region error that an exception represents, or null if it represents none. */

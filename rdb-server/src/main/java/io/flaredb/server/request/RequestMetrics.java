@@ -10,22 +10,26 @@ import java.util.concurrent.atomic.AtomicReferenceArray;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Records the count and latency of requests in the timer {@code flaredb.requests}, tagged with
- * {@code operation} (the RPC name) and {@code result}. The result is {@code ok}, the kind of region
- * error or the failure code, so the number of time series is bounded. Thread-safe.
+ * Records the count and latency of requests in a timer that is tagged with {@code operation} (the
+ * RPC name) and {@code result}. The result is {@code ok}, the kind of region error or the failure
+ * code, so the number of time series is bounded. Thread-safe.
  */
 final class RequestMetrics {
     private static final String OK = "ok";
 
     private final MeterRegistry registry;
+    private final String name;
+    private final String description;
     private final boolean enabled;
 
     /** Indexed by method ordinal. Avoids a registry lookup for each successful request. */
     private final AtomicReferenceArray<@Nullable Timer> okTimers =
             new AtomicReferenceArray<>(KvMethod.values().size());
 
-    RequestMetrics(MeterRegistry registry) {
+    RequestMetrics(MeterRegistry registry, String name, String description) {
         this.registry = registry;
+        this.name = name;
+        this.description = description;
         this.enabled = registry != ServerEnvironment.NO_METRICS;
     }
 
@@ -62,8 +66,8 @@ final class RequestMetrics {
     }
 
     private Timer timer(KvMethod<?, ?> method, String result) {
-        return Timer.builder("flaredb.requests")
-                .description("Key-value requests handled by the store")
+        return Timer.builder(name)
+                .description(description)
                 .tag("operation", method.name())
                 .tag("result", result)
                 .register(registry);

@@ -1,10 +1,21 @@
 package io.flaredb.server.rpc;
 
+import io.flaredb.proto.kv.CommandError;
+import io.flaredb.proto.kv.SessionExpired;
 import io.flaredb.server.request.RequestFailure;
+import io.grpc.Metadata;
 import io.grpc.Status;
 
 /** Maps request failures to gRPC statuses. */
 final class GrpcStatuses {
+    /** gRPC's retry pushback trailer (gRFC A6). It marks a request that had no effect. */
+    private static final Metadata.Key<String> RETRY_PUSHBACK =
+            Metadata.Key.of("grpc-retry-pushback-ms", Metadata.ASCII_STRING_MARSHALLER);
+
+    private static final String PUSHBACK_MILLIS = "20";
+    private static final Metadata.Key<String> MIN_SESSION_START =
+            Metadata.Key.of("flaredb-min-session-start-ms", Metadata.ASCII_STRING_MARSHALLER);
+
     private GrpcStatuses() {}
 
     static Status of(RequestFailure failure) {
@@ -14,11 +25,40 @@ final class GrpcStatuses {
                     case PERMISSION_DENIED -> Status.PERMISSION_DENIED;
                     case FAILED_PRECONDITION -> Status.FAILED_PRECONDITION;
                     case UNAVAILABLE -> Status.UNAVAILABLE;
+                    case RESOURCE_EXHAUSTED -> Status.RESOURCE_EXHAUSTED;
+                    case ABORTED -> Status.ABORTED;
                     case CANCELLED -> Status.CANCELLED;
                     case UNKNOWN -> Status.UNKNOWN;
                     case DATA_LOSS -> Status.DATA_LOSS;
                     case INTERNAL -> Status.INTERNAL;
                 };
         return status.withDescription(failure.message());
+    }
+
+    /** Returns the trailers of a unary key-value call that has failed. */
+    static Metadata trailersOf(RequestFailure failure) {
+        Metadata trailers = new Metadata();
+        if (failure.code() == RequestFailure.Code.UNAVAILABLE
+                || failure.code() == RequestFailure.Code.RESOURCE_EXHAUSTED) {
+            trailers.put(RETRY_PUSHBACK, PUSHBACK_MILLIS);
+        }
+        SessionExpired expired = failure.sessionExpired();
+        if (expired != null) {
+            trailers.put(MIN_SESSION_START, Long.toUnsignedString(expired.getMinSessionStartMs()));
+        }
+        return trailers;
+    }
+
+    /** Returns the error of a stream command that has failed. */
+    static CommandError commandErrorOf(RequestFailure failure) {
+        CommandError.Builder error =
+                CommandError.newBuilder()
+                        .setCode(of(failure).getCode().value())
+                        .setMessage(failure.message());
+        SessionExpired expired = failure.sessionExpired();
+        if (expired != null) {
+            error.setSessionExpired(expired);
+        }
+        return error.build();
     }
 }

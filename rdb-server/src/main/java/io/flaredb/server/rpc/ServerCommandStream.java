@@ -9,17 +9,22 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.server.request.CallerIdentity;
 import io.flaredb.server.request.KvHandler;
 import io.flaredb.server.request.RequestContext;
+import io.grpc.Context;
+import io.grpc.Deadline;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
+import java.time.Duration;
 import java.util.Objects;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Adapts one {@code BatchCommands} stream to the request handler. The stream's event loop
@@ -47,6 +52,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private final ServerCallStreamObserver<BatchCommandsResponse> call;
     private final Executor loop;
     private final Thread loopThread = Thread.currentThread();
+    private final @Nullable Deadline deadline = Context.current().getDeadline();
     private final ResponseMemoryBudget storeBudget;
     private final Consumer<ServerCommandStream> onClose;
 
@@ -102,6 +108,13 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     }
 
     @Override
+    public @Nullable Duration remainingTime() {
+        return deadline == null
+                ? null
+                : Duration.ofNanos(deadline.timeRemaining(TimeUnit.NANOSECONDS));
+    }
+
+    @Override
     public boolean hasResponseCapacity() {
         return isBelowUnsentLimit() && storeBudget.hasCapacity();
     }
@@ -141,8 +154,10 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
             if (method == null) { // possibly from a newer client
                 sendError(
                         command.getId(),
-                        Status.UNIMPLEMENTED.withDescription(
-                                "the command has no request that this store supports"));
+                        CommandError.newBuilder()
+                                .setCode(Status.Code.UNIMPLEMENTED.value())
+                                .setMessage("the command has no request that this store supports")
+                                .build());
             } else {
                 dispatch(method, command);
             }
@@ -185,11 +200,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     }
 
     /** Queues an error for one command. May be called from any thread. */
-    void sendError(long commandId, Status status) {
-        CommandError.Builder error =
-                CommandError.newBuilder()
-                        .setCode(status.getCode().value())
-                        .setMessage(Objects.requireNonNullElse(status.getDescription(), ""));
+    void sendError(long commandId, CommandError error) {
         send(BatchResponse.newBuilder().setId(commandId).setError(error).build());
     }
 

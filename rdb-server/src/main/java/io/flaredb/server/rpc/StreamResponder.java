@@ -16,6 +16,6 @@ record StreamResponder<R>(
 
     @Override
     public void fail(RequestFailure failure) {
-        stream.sendError(commandId, GrpcStatuses.of(failure));
+        stream.sendError(commandId, GrpcStatuses.commandErrorOf(failure));
     }
 }

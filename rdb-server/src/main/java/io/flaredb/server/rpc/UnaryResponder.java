@@ -5,8 +5,13 @@ import io.flaredb.server.request.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;
+import io.grpc.Context;
+import io.grpc.Deadline;
 import io.grpc.stub.ServerCallStreamObserver;
+import java.time.Duration;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Adapts a unary gRPC call to the request handler. The response counts against the store's response
@@ -17,6 +22,7 @@ final class UnaryResponder<R> implements Responder<R>, RequestContext {
 
     private final ServerCallStreamObserver<R> call;
     private final ResponseMemoryBudget budget;
+    private final @Nullable Deadline deadline = Context.current().getDeadline();
 
     /** The size of the unsent response, or {@link #CLOSED} once the call has ended. */
     private final AtomicLong unsentBytes = new AtomicLong();
@@ -45,6 +51,13 @@ final class UnaryResponder<R> implements Responder<R>, RequestContext {
     }
 
     @Override
+    public @Nullable Duration remainingTime() {
+        return deadline == null
+                ? null
+                : Duration.ofNanos(deadline.timeRemaining(TimeUnit.NANOSECONDS));
+    }
+
+    @Override
     public boolean hasResponseCapacity() {
         return budget.hasCapacity();
     }
@@ -63,6 +76,6 @@ final class UnaryResponder<R> implements Responder<R>, RequestContext {
 
     @Override
     public void fail(RequestFailure failure) {
-        call.onError(GrpcStatuses.of(failure).asRuntimeException());
+        call.onError(GrpcStatuses.of(failure).asRuntimeException(GrpcStatuses.trailersOf(failure)));
     }
 }

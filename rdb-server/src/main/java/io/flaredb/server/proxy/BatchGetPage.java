@@ -1,0 +1,96 @@
+package io.flaredb.server.proxy;
+
+import static com.google.protobuf.CodedOutputStream.computeMessageSize;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.MessageLite;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.spi.KvMessageMapper;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+
+/**
+ * Collects the response to a batch get from several regions: the entries of the longest prefix of
+ * the keys that fits in one response. It reads one region at a time, so it holds at most two
+ * responses.
+ *
+ * <p>The steps run sequentially, so the fields need no lock.
+ *
+ * @param <E> the entry message
+ */
+final class BatchGetPage<E extends MessageLite> {
+    /**
+     * The entries that exist among some keys.
+     *
+     * @param keysDone the keys that were read
+     */
+    record Found<E>(List<Bytes> keysDone, List<E> entries) {}
+
+    private final Function<List<Bytes>, CompletableFuture<Found<E>>> reader;
+    private final Function<E, ByteString> keyOf;
+    private final PageAllowance allowance;
+    private final Set<Bytes> done = new HashSet<>();
+    private final Map<Bytes, E> found = new HashMap<>();
+    private List<Bytes> keys; // the prefix that may still fit
+
+    /**
+     * Creates an empty page.
+     *
+     * @param reader reads the first of the given keys, and any number of the others
+     */
+    BatchGetPage(
+            List<Bytes> keys,
+            Function<List<Bytes>, CompletableFuture<Found<E>>> reader,
+            Function<E, ByteString> keyOf,
+            PageAllowance allowance) {
+        this.keys = keys;
+        this.reader = reader;
+        this.keyOf = keyOf;
+        this.allowance = allowance;
+    }
+
+    /** Reads the page. It covers at least the first key. */
+    CompletableFuture<Found<E>> read() {
+        long sizeBytes = dropKeysThatDoNotFit();
+        List<Bytes> pending = keys.stream().filter(key -> !done.contains(key)).distinct().toList();
+        if (!pending.isEmpty() && (done.isEmpty() || allowance.tryContinue(sizeBytes))) {
+            return reader.apply(pending)
+                    .thenCompose(part -> {
+                        done.addAll(part.keysDone());
+                        part.entries()
+                                .forEach(entry ->
+                                        found.put(
+                                                KvMessageMapper.toBytes(keyOf.apply(entry)),
+                                                entry));
+                        return read();
+                    });
+        }
+        List<Bytes> keysDone = keys.stream().takeWhile(done::contains).toList();
+        return CompletableFuture.completedFuture(
+                new Found<>(
+                        keysDone,
+                        keysDone.stream().map(found::get).filter(Objects::nonNull).toList()));
+    }
+
+    /** Returns the size of the entries that remain. */
+    private long dropKeysThatDoNotFit() {
+        long sizeBytes = 0;
+        for (int i = 0; i < keys.size(); i++) {
+            E entry = found.get(keys.get(i));
+            int entryBytes = entry == null ? 0 : computeMessageSize(1, entry);
+            if (i > 0 && !allowance.fits(sizeBytes + entryBytes)) {
+                keys = keys.subList(0, i);
+                found.keySet().retainAll(new HashSet<>(keys));
+                break;
+            }
+            sizeBytes += entryBytes;
+        }
+        return sizeBytes;
+    }
+}

@@ -1,0 +1,341 @@
+package io.flaredb.server.proxy;
+
+import static com.google.protobuf.CodedOutputStream.computeMessageSize;
+import static io.flaredb.client.spi.KvMessageMapper.toBytes;
+import static io.flaredb.client.spi.KvMessageMapper.toProto;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.MessageLite;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.operation.BatchWriter;
+import io.flaredb.client.operation.Page;
+import io.flaredb.client.operation.RangeDeleter;
+import io.flaredb.client.operation.ScanPager;
+import io.flaredb.client.operation.ScanPager.Chunk;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.spi.KvWrite;
+import io.flaredb.client.spi.RegionRef;
+import io.flaredb.proto.kv.CasBatchGetRequest;
+import io.flaredb.proto.kv.CasBatchGetResponse;
+import io.flaredb.proto.kv.CasBatchRequest;
+import io.flaredb.proto.kv.CasScanRequest;
+import io.flaredb.proto.kv.CasScanResponse;
+import io.flaredb.proto.kv.CountRequest;
+import io.flaredb.proto.kv.CountResponse;
+import io.flaredb.proto.kv.DeleteRangeRequest;
+import io.flaredb.proto.kv.DeleteRangeResponse;
+import io.flaredb.proto.kv.KeyValue;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RawBatchGetRequest;
+import io.flaredb.proto.kv.RawBatchGetResponse;
+import io.flaredb.proto.kv.RawBatchPutRequest;
+import io.flaredb.proto.kv.RawBatchPutResponse;
+import io.flaredb.proto.kv.RawScanRequest;
+import io.flaredb.proto.kv.RawScanResponse;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.ResolveWriteRequest;
+import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.flaredb.proto.kv.VersionedEntry;
+import io.flaredb.server.proxy.BatchGetPage.Found;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import java.util.function.ToIntFunction;
+
+/**
+ * Executes one validated request with the Java client's operations, and builds the response that a
+ * single region with all keys would give.
+ */
+record ForwardedRequest(KvSender kv, Deadline deadline, PageAllowance allowance) {
+    /** Starts the request. Every operation that is not listed here has one key. */
+    @SuppressWarnings("unchecked") // the type of a request determines the type of its response
+    <Q, R> CompletableFuture<R> start(KvMethod<Q, R> method, Q request) {
+        CompletableFuture<?> response =
+                switch (request) {
+                    case RawScanRequest scan -> rawScan(scan);
+                    case CasScanRequest scan -> casScan(scan);
+                    case CountRequest count ->
+                            count(
+                                    (KvMethod<CountRequest, CountResponse>) method,
+                                    range(count.getStartKey(), count.getEndKey()),
+                                    0);
+                    case RawBatchGetRequest get -> rawBatchGet(get);
+                    case CasBatchGetRequest get -> casBatchGet(get);
+                    case RawBatchPutRequest put ->
+                            new BatchWriter(kv, deadline)
+                                    .putAll(
+                                            put.getEntriesList().stream()
+                                                    .map(KvMessageMapper::toEntry)
+                                                    .toList())
+                                    .thenApply(_ -> RawBatchPutResponse.getDefaultInstance());
+                    case CasBatchRequest batch ->
+                            new BatchWriter(kv, deadline)
+                                    .swapAll(
+                                            batch.getOperationsList().stream()
+                                                    .map(operation -> toBytes(operation.getKey()))
+                                                    .toList(),
+                                            batch.getOperationsList());
+                    case DeleteRangeRequest delete ->
+                            new RangeDeleter(
+                                            kv,
+                                            (KvMethod<DeleteRangeRequest, DeleteRangeResponse>)
+                                                    method,
+                                            deadline)
+                                    .delete(range(delete.getStartKey(), delete.getEndKey()))
+                                    .thenApply(_ -> DeleteRangeResponse.getDefaultInstance());
+                    case ResolveWriteRequest resolve -> resolve(resolve);
+                    default ->
+                            method.kind() == KvMethod.Kind.WRITE
+                                    ? writeKey(method, request)
+                                    : readKey(method, request);
+                };
+        return (CompletableFuture<R>) response;
+    }
+
+    private <Q, R> CompletableFuture<R> readKey(KvMethod<Q, R> method, Q request) {
+        return kv.read(
+                method,
+                RequestFields.key(request),
+                region -> RequestFields.withContext(request, region.context()),
+                (_, response) -> response,
+                deadline);
+    }
+
+    private <Q, R> CompletableFuture<R> writeKey(KvMethod<Q, R> method, Q request) {
+        return kv.write(
+                new KvWrite<>(
+                        method,
+                        List.of(RequestFields.key(request)),
+                        (region, id) ->
+                                RequestFields.withRequestId(
+                                        RequestFields.withContext(request, region.context()), id),
+                        response -> response,
+                        _ -> {
+                            throw new IllegalStateException(
+                                    "only an embedded store converts a late result");
+                        }),
+                deadline);
+    }
+
+    private CompletableFuture<ResolveWriteResponse> resolve(ResolveWriteRequest request) {
+        return kv.read(
+                KvMethod.RESOLVE_WRITE,
+                toBytes(request.getKey()),
+                region -> {
+                    // Any region but the write's own would report that it was not applied.
+                    if (!request.hasKey() && !region.range().equals(KeyRange.ALL)) {
+                        throw new InvalidRequestException(
+                                "key is missing, and the cluster has several regions; set it to one of the write's keys");
+                    }
+                    return request.toBuilder().setContext(region.context()).build();
+                },
+                (_, response) -> response,
+                deadline);
+    }
+
+    private CompletableFuture<RawScanResponse> rawScan(RawScanRequest scan) {
+        BiFunction<KeyRange, Integer, CompletableFuture<Page<KeyValue>>> reader =
+                (range, limit) ->
+                        ScanPager.readPage(
+                                kv,
+                                KvMethod.RAW_SCAN,
+                                range,
+                                scan.getReverse(),
+                                (context, part) ->
+                                        scan.toBuilder()
+                                                .setContext(context)
+                                                .setStartKey(toProto(part.startInclusive()))
+                                                .setEndKey(toProto(part.endExclusive()))
+                                                .setLimit(limit)
+                                                .build(),
+                                response ->
+                                        new Chunk<>(
+                                                response.getEntriesList(),
+                                                response.hasResumeKey(),
+                                                response.getResumeKey()),
+                                deadline);
+        return fillPage(
+                        reader,
+                        range(scan.getStartKey(), scan.getEndKey()),
+                        scan.getLimit(),
+                        new ArrayList<>(),
+                        0)
+                .thenApply(page -> {
+                    var response = RawScanResponse.newBuilder().addAllEntries(page.entries());
+                    resumeKey(page, scan.getReverse()).ifPresent(response::setResumeKey);
+                    return response.build();
+                });
+    }
+
+    private CompletableFuture<CasScanResponse> casScan(CasScanRequest scan) {
+        BiFunction<KeyRange, Integer, CompletableFuture<Page<VersionedEntry>>> reader =
+                (range, limit) ->
+                        ScanPager.readPage(
+                                kv,
+                                KvMethod.CAS_SCAN,
+                                range,
+                                scan.getReverse(),
+                                (context, part) ->
+                                        scan.toBuilder()
+                                                .setContext(context)
+                                                .setStartKey(toProto(part.startInclusive()))
+                                                .setEndKey(toProto(part.endExclusive()))
+                                                .setLimit(limit)
+                                                .build(),
+                                response ->
+                                        new Chunk<>(
+                                                response.getEntriesList(),
+                                                response.hasResumeKey(),
+                                                response.getResumeKey()),
+                                deadline);
+        return fillPage(
+                        reader,
+                        range(scan.getStartKey(), scan.getEndKey()),
+                        scan.getLimit(),
+                        new ArrayList<>(),
+                        0)
+                .thenApply(page -> {
+                    var response = CasScanResponse.newBuilder().addAllEntries(page.entries());
+                    resumeKey(page, scan.getReverse()).ifPresent(response::setResumeKey);
+                    return response.build();
+                });
+    }
+
+    /**
+     * Appends the pages of consecutive regions until the range, the limit or the allowance ends.
+     *
+     * @param sizeBytes the size of {@code entries}
+     */
+    private <E extends MessageLite> CompletableFuture<Page<E>> fillPage(
+            BiFunction<KeyRange, Integer, CompletableFuture<Page<E>>> reader,
+            KeyRange range,
+            int limit,
+            List<E> entries,
+            long sizeBytes) {
+        return reader.apply(range, limit - entries.size())
+                .thenCompose(next -> {
+                    long totalBytes =
+                            sizeBytes
+                                    + next.entries().stream()
+                                            .mapToLong(entry -> computeMessageSize(1, entry))
+                                            .sum();
+                    if (!entries.isEmpty() && !allowance.fits(totalBytes)) {
+                        return CompletableFuture.completedFuture(new Page<>(entries, range));
+                    }
+                    entries.addAll(next.entries());
+                    KeyRange remaining = next.remaining();
+                    // The next page of a region is usually as large as its last one.
+                    return remaining != null
+                                    && entries.size() < limit
+                                    && allowance.fits(2 * totalBytes - sizeBytes)
+                                    && allowance.tryContinue(totalBytes)
+                            ? fillPage(reader, remaining, limit, entries, totalBytes)
+                            : CompletableFuture.completedFuture(new Page<>(entries, remaining));
+                });
+    }
+
+    private CompletableFuture<CountResponse> count(
+            KvMethod<CountRequest, CountResponse> method, KeyRange range, long counted) {
+        return ScanPager.countPage(kv, method, range, deadline)
+                .thenCompose(page -> {
+                    long total = counted + page.entries().stream().mapToLong(Long::longValue).sum();
+                    KeyRange remaining = page.remaining();
+                    if (remaining != null && allowance.tryContinue(0)) {
+                        return count(method, remaining, total);
+                    }
+                    var response = CountResponse.newBuilder().setCount(total);
+                    resumeKey(page, false).ifPresent(response::setResumeKey);
+                    return CompletableFuture.completedFuture(response.build());
+                });
+    }
+
+    private CompletableFuture<RawBatchGetResponse> rawBatchGet(RawBatchGetRequest get) {
+        return batchGet(
+                        KvMethod.RAW_BATCH_GET,
+                        get.getKeysList(),
+                        (context, keys) ->
+                                RawBatchGetRequest.newBuilder()
+                                        .setContext(context)
+                                        .addAllKeys(keys)
+                                        .build(),
+                        RawBatchGetResponse::getKeysDone,
+                        RawBatchGetResponse::getEntriesList,
+                        KeyValue::getKey)
+                .thenApply(page ->
+                        RawBatchGetResponse.newBuilder()
+                                .addAllEntries(page.entries())
+                                .setKeysDone(page.keysDone().size())
+                                .build());
+    }
+
+    private CompletableFuture<CasBatchGetResponse> casBatchGet(CasBatchGetRequest get) {
+        return batchGet(
+                        KvMethod.CAS_BATCH_GET,
+                        get.getKeysList(),
+                        (context, keys) ->
+                                CasBatchGetRequest.newBuilder()
+                                        .setContext(context)
+                                        .addAllKeys(keys)
+                                        .build(),
+                        CasBatchGetResponse::getKeysDone,
+                        CasBatchGetResponse::getEntriesList,
+                        VersionedEntry::getKey)
+                .thenApply(page ->
+                        CasBatchGetResponse.newBuilder()
+                                .addAllEntries(page.entries())
+                                .setKeysDone(page.keysDone().size())
+                                .build());
+    }
+
+    private <Q, R, E extends MessageLite> CompletableFuture<Found<E>> batchGet(
+            KvMethod<Q, R> method,
+            List<ByteString> keys,
+            BiFunction<RegionContext, List<ByteString>, Q> request,
+            ToIntFunction<R> keysDone,
+            Function<R, List<E>> entries,
+            Function<E, ByteString> keyOf) {
+        Function<List<Bytes>, CompletableFuture<Found<E>>> reader =
+                pending ->
+                        kv.read(
+                                method,
+                                pending.getFirst(),
+                                region ->
+                                        request.apply(
+                                                region.context(),
+                                                keysIn(region, pending).stream()
+                                                        .map(KvMessageMapper::toProto)
+                                                        .toList()),
+                                (region, response) ->
+                                        new Found<>(
+                                                keysIn(region, pending)
+                                                        .subList(0, keysDone.applyAsInt(response)),
+                                                entries.apply(response)),
+                                deadline);
+        return new BatchGetPage<>(
+                        keys.stream().map(KvMessageMapper::toBytes).toList(),
+                        reader,
+                        keyOf,
+                        allowance)
+                .read();
+    }
+
+    private static List<Bytes> keysIn(RegionRef region, List<Bytes> keys) {
+        return keys.stream().filter(region.range()::contains).toList();
+    }
+
+    private static KeyRange range(ByteString start, ByteString end) {
+        return new KeyRange(toBytes(start), toBytes(end));
+    }
+
+    private static Optional<ByteString> resumeKey(Page<?> page, boolean reverse) {
+        return Optional.ofNullable(page.remaining())
+                .map(range -> toProto(reverse ? range.endExclusive() : range.startInclusive()));
+    }
+}

@@ -1,0 +1,51 @@
+package io.flaredb.server.proxy;
+
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.server.admission.RequestMemoryBudget;
+
+/**
+ * Limits the time and memory that one scan, count or batch get uses to fill its page from several
+ * regions. A read that reaches a limit returns a shorter page instead of failing.
+ *
+ * <p>The steps of a read run sequentially, so the fields need no lock.
+ */
+final class PageAllowance {
+    private final RequestMemoryBudget budget;
+    private final Deadline deadline;
+    private final int maxBytes;
+    private long reservedBytes;
+
+    PageAllowance(RequestMemoryBudget budget, Deadline deadline, int maxBytes) {
+        this.budget = budget;
+        this.deadline = deadline;
+        this.maxBytes = maxBytes;
+    }
+
+    /** Returns whether a response of this size is allowed. */
+    boolean fits(long sizeBytes) {
+        return sizeBytes <= maxBytes;
+    }
+
+    /**
+     * Returns whether the read may send another request. It may not after half of its timeout.
+     *
+     * @param heldBytes the size of the entries that the read keeps in the meantime
+     */
+    boolean tryContinue(long heldBytes) {
+        release();
+        if (deadline.remainingNanos() < deadline.timeoutNanos() / 2
+                || (heldBytes > 0 && !budget.tryReserve(heldBytes))) {
+            return false;
+        }
+        reservedBytes = heldBytes;
+        return true;
+    }
+
+    /** Returns the reserved memory to the budget. */
+    void release() {
+        if (reservedBytes > 0) {
+            budget.release(reservedBytes);
+            reservedBytes = 0;
+        }
+    }
+}

@@ -1,0 +1,17 @@
+package io.flaredb.server.request;
+
+import io.flaredb.proto.kv.KvMethod;
+
+/**
+ * Executes the key-value requests that name no region, on the stores that have their keys.
+ * Implementations must be thread-safe and must not block.
+ */
+public interface RequestForwarder {
+    /**
+     * Starts a request that has been validated and authorized. Never throws.
+     *
+     * @param responder receives a result or a failure, but never a region error
+     */
+    <Q, R> void forward(
+            KvMethod<Q, R> method, Q request, RequestContext context, Responder<R> responder);
+}

@@ -1,0 +1,122 @@
+package io.flaredb.server.proxy;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RawPutRequest;
+import io.flaredb.proto.kv.RawPutResponse;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.server.request.CallerIdentity;
+import io.flaredb.server.request.RequestContext;
+import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.request.RequestFailure.Code;
+import io.flaredb.server.request.Responder;
+import io.grpc.InsecureChannelCredentials;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+/**
+ * Tests the limits of a proxy whose placement driver is unreachable, so that requests stay in
+ * flight.
+ */
+class KvProxyTest {
+    /** Much shorter than the timeout of the requests. */
+    private static final Duration WAIT = Duration.ofSeconds(30);
+
+    private final KvProxy proxy =
+            new KvProxy(
+                    List.of(HostAndPort.parse("127.0.0.1:1")),
+                    InsecureChannelCredentials.create(),
+                    1 << 20,
+                    1);
+
+    @AfterEach
+    void close() {
+        proxy.close();
+    }
+
+    @Test
+    void rejectsRequestsAboveTheBudgetUntilCancellationReleasesIt() {
+        Put first = put();
+        assertThat(put().failure)
+                .succeedsWithin(WAIT)
+                .returns(Code.RESOURCE_EXHAUSTED, RequestFailure::code);
+        assertThat(first.failure).isNotDone();
+
+        first.cancelled = true;
+        assertThat(first.failure).succeedsWithin(WAIT);
+        Put third = put();
+        third.cancelled = true;
+        assertThat(third.failure)
+                .succeedsWithin(WAIT)
+                .returns(Code.UNAVAILABLE, RequestFailure::code);
+    }
+
+    @Test
+    void closeFailsRequestsInFlightAndRejectsNewOnes() {
+        Put inFlight = put();
+        proxy.close();
+
+        for (Put each : new Put[] {inFlight, put()}) {
+            assertThat(each.failure)
+                    .succeedsWithin(WAIT)
+                    .returns(Code.UNAVAILABLE, RequestFailure::code)
+                    .returns(
+                            "the request had no effect: the store is shutting down; use another node",
+                            RequestFailure::message);
+        }
+    }
+
+    @Test
+    void timeoutEndsBeforeTheDeadlineOfTheCaller() {
+        assertThat(KvProxy.timeoutFor(null)).hasSeconds(5);
+        assertThat(KvProxy.timeoutFor(Duration.ofSeconds(1))).hasMillis(900);
+        assertThat(KvProxy.timeoutFor(Duration.ofSeconds(10))).hasMillis(9_750);
+        assertThat(KvProxy.timeoutFor(Duration.ofDays(1))).hasMinutes(1);
+        assertThat(KvProxy.timeoutFor(Duration.ofSeconds(-1))).isZero();
+    }
+
+    private Put put() {
+        Put put = new Put();
+        proxy.forward(
+                KvMethod.RAW_PUT,
+                RawPutRequest.newBuilder().setKey(ByteString.copyFromUtf8("k")).build(),
+                put,
+                put);
+        return put;
+    }
+
+    private static final class Put implements RequestContext, Responder<RawPutResponse> {
+        final CompletableFuture<RequestFailure> failure = new CompletableFuture<>();
+        volatile boolean cancelled;
+
+        @Override
+        public CallerIdentity caller() {
+            return CallerIdentity.ANONYMOUS;
+        }
+
+        @Override
+        public boolean isCancelled() {
+            return cancelled;
+        }
+
+        @Override
+        public Duration remainingTime() {
+            return Duration.ofHours(1);
+        }
+
+        @Override
+        public void respond(RawPutResponse response) {
+            failure.completeExceptionally(new AssertionError("the put succeeded"));
+        }
+
+        @Override
+        public void fail(RequestFailure reason) {
+            failure.complete(reason);
+        }
+    }
+}
