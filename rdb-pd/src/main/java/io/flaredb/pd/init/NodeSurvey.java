@@ -48,9 +48,10 @@ final class NodeSurvey {
     static NodeSurvey startingAt(GetNodeInfoResponse self, ChannelCredentials credentials) {
         NodeSurvey survey = new NodeSurvey();
         survey.responses.put(self.getAddress(), self);
-        List<String> next;
-        while (survey.initializedNode() == null && !(next = survey.uncontacted()).isEmpty()) {
+        List<String> next = survey.uncontacted();
+        while (survey.initializedNode() == null && !next.isEmpty()) {
             survey.contact(next, credentials);
+            next = survey.uncontacted();
         }
         return survey;
     }

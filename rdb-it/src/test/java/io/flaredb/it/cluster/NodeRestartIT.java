@@ -1,0 +1,142 @@
+package io.flaredb.it.cluster;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.it.process.DirectoryTree;
+import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.Node;
+import io.flaredb.it.process.NodeCluster;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Restarts the processes of a cluster of three nodes, one at a time and all together. */
+@Tag("full")
+class NodeRestartIT {
+    private static final Bytes KEY = Bytes.utf8("k");
+    private static final FlareDbOptions PATIENT =
+            FlareDbOptions.defaults().withTimeout(Duration.ofMinutes(1));
+
+    @TempDir Path directory;
+
+    @Test
+    void rollingRestartFailsNoOperation() {
+        try (NodeCluster cluster = new NodeCluster(directory, 3).init("--initial-regions=g,p")) {
+            FlareDb db = cluster.client();
+            AtomicBoolean stop = new AtomicBoolean();
+            AtomicLong rounds = new AtomicLong();
+            CompletableFuture<Void> load =
+                    CompletableFuture.runAsync(
+                            () -> runLoad(db, stop, rounds),
+                            task -> Thread.ofPlatform().daemon().start(task));
+
+            for (Node node : cluster.nodes()) {
+                assertThat(node.stop().exitCode()).isZero();
+                long before = rounds.get();
+                await().atMost(FlareProcess.DEADLINE)
+                        .until(() -> rounds.get() > before + 1 || load.isDone());
+                cluster.start(node);
+            }
+
+            stop.set(true);
+            load.join();
+        }
+    }
+
+    /** Writes and reads a key of each region, and takes a timestamp, in every round. */
+    private static void runLoad(FlareDb db, AtomicBoolean stop, AtomicLong rounds) {
+        long previous = 0;
+        while (!stop.get()) {
+            long timestamp = db.tso().next();
+            assertThat(timestamp).isGreaterThan(previous);
+            previous = timestamp;
+            Bytes value = Bytes.utf8(Long.toString(timestamp));
+            for (String key : new String[] {"a", "k", "z"}) {
+                db.raw().put(Bytes.utf8(key), value);
+                assertThat(db.raw().get(Bytes.utf8(key))).contains(value);
+            }
+            rounds.incrementAndGet();
+        }
+    }
+
+    @Test
+    void fullRestartWithAnEmptyDirectoryAndARepeatedInitKeepsTheCluster() {
+        try (NodeCluster cluster = new NodeCluster(directory, 3).init()) {
+            FlareDb before = cluster.client(PATIENT);
+            before.raw().put(KEY, Bytes.utf8("v"));
+            long timestamp = before.tso().next();
+            long clusterId = before.cluster().clusterId();
+            Node wiped = cluster.awaitPdLeader(); // probably the node that created the cluster
+            cluster.nodes().forEach(Node::kill);
+            wiped.wipe();
+
+            wiped.launch();
+            await().atMost(FlareProcess.DEADLINE)
+                    .until(() -> NodeCluster.clusterInfo(wiped).isPresent());
+            ProcessResult alone = cluster.cli().run("init", "--timeout=1s", "--replicas=1");
+            cluster.nodes().stream().filter(node -> !node.isStarted()).forEach(Node::launch);
+            ProcessResult repeated = cluster.cli().run("init");
+
+            assertThat(alone.errorLine()).contains("no cluster was created", "must be running");
+            assertThat(repeated.errorLine())
+                    .contains("already initialized", Long.toString(clusterId));
+            assertThat(wiped.awaitReady().orElseThrow().errorLine())
+                    .contains("the directory is new", "--replace");
+            FlareDb after = cluster.client(PATIENT);
+            assertThat(after.cluster().stores()).hasSize(3);
+            assertThat(after.tso().next()).isGreaterThan(timestamp);
+
+            long successor = cluster.replace(wiped).storeId();
+
+            await().atMost(FlareProcess.DEADLINE)
+                    .until(() ->
+                            after.cluster()
+                                    .regions()
+                                    .getFirst()
+                                    .peerStoreIds()
+                                    .contains(successor));
+            assertThat(after.raw().get(KEY)).contains(Bytes.utf8("v"));
+        }
+    }
+
+    @Test
+    void fullRestartWithAnOlderDirectoryRejectsThatNode() {
+        try (NodeCluster cluster = new NodeCluster(directory, 3).init()) {
+            Node restored = cluster.node(0);
+            Path older = directory.resolve("older");
+            restored.stop();
+            DirectoryTree.copy(restored.spec().data(), older);
+            cluster.start(restored);
+            FlareDb before = cluster.client(PATIENT);
+            before.raw().put(KEY, Bytes.utf8("later"));
+            before.cluster().checkRegion(1); // The node has applied the write.
+            Instant written = Instant.now();
+            await().atMost(FlareProcess.DEADLINE)
+                    .until(() ->
+                            before.cluster().stores().stream()
+                                    .allMatch(store -> store.lastHeartbeat().orElseThrow().isAfter(written)));
+            long timestamp = before.tso().next();
+            cluster.nodes().forEach(Node::kill);
+            DirectoryTree.restore(older, restored.spec().data());
+
+            cluster.nodes().forEach(Node::launch);
+
+            assertThat(restored.awaitReady().orElseThrow().errorLine())
+                    .contains("restored from an older copy");
+            FlareDb after = cluster.client(PATIENT);
+            assertThat(after.raw().get(KEY)).contains(Bytes.utf8("later"));
+            assertThat(after.tso().next()).isGreaterThan(timestamp);
+        }
+    }
+}
