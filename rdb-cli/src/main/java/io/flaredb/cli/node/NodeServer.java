@@ -189,7 +189,9 @@ final class NodeServer implements AutoCloseable {
             try {
                 store.join();
                 // A rolling restart may stop the next member as soon as this node is ready.
-                if (!failed && !pd.awaitCatchUp(CATCH_UP_TIMEOUT) && !Thread.currentThread().isInterrupted()) {
+                if (!failed
+                        && !pd.awaitCatchUp(CATCH_UP_TIMEOUT)
+                        && !Thread.currentThread().isInterrupted()) {
                     LOG.warn(
                             "reporting ready although the PD member has not caught up with its leader");
                 }

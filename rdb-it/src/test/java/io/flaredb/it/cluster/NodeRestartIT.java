@@ -125,7 +125,8 @@ class NodeRestartIT {
             await().atMost(FlareProcess.DEADLINE)
                     .until(() ->
                             before.cluster().stores().stream()
-                                    .allMatch(store -> store.lastHeartbeat().orElseThrow().isAfter(written)));
+                                    .allMatch(store ->
+                                            store.lastHeartbeat().orElseThrow().isAfter(written)));
             long timestamp = before.tso().next();
             cluster.nodes().forEach(Node::kill);
             DirectoryTree.restore(older, restored.spec().data());
