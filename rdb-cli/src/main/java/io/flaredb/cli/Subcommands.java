@@ -1,7 +1,9 @@
 package io.flaredb.cli;
 
+import io.flaredb.cli.admin.ConfigCommand;
 import io.flaredb.cli.admin.HealthCommand;
 import io.flaredb.cli.admin.RegionCommand;
+import io.flaredb.cli.admin.SchedulerCommand;
 import io.flaredb.cli.admin.StatusCommand;
 import io.flaredb.cli.admin.StoreCommand;
 import io.flaredb.cli.bench.BenchCommand;
@@ -41,6 +43,8 @@ final class Subcommands {
                     HealthCommand.class,
                     StoreCommand.class,
                     RegionCommand.class,
+                    SchedulerCommand.class,
+                    ConfigCommand.class,
                     BenchCommand.class,
                     CompletionCommand.class,
                     AotTrainCommand.class,

@@ -388,6 +388,30 @@ class ClientCommandsTest {
         assertRejected("region", "remove-peer", id, "--store", "1");
     }
 
+    @Test
+    void listsPausesAndResumesSchedulers() {
+        assertSucceeds("", "scheduler", "pause", "balance-leaders");
+        assertThat(CliRun.flaredb(env, new byte[0], "scheduler", "list").out())
+                .containsPattern("repair +running +0")
+                .containsPattern("balance-leaders +paused +0");
+        assertSucceeds("{\"resumed\":true}\n", "scheduler", "resume", "-o=json");
+        assertThat(json("scheduler", "list").toString()).doesNotContain("\"paused\":true");
+        assertRejected("scheduler", "pause", "balance");
+    }
+
+    @Test
+    void rejectsSettingsAndDecommissioningThatNeedMoreStores() {
+        assertSucceeds("", "config", "set", "replicas", "1");
+        assertRejected("config", "set", "replicas", "8");
+        assertThat(CliRun.flaredb(env, new byte[0], "config", "set", "replicas", "3").err())
+                .contains("3 replicas need 3 stores");
+        assertThat(json("config", "show").get("replicas").getAsInt()).isEqualTo(1);
+        assertThat(CliRun.flaredb(env, new byte[0], "store", "decommission", "1").err())
+                .contains("add a store first");
+        assertRejected("store", "decommission", "4711");
+        assertSucceeds("", "store", "decommission", "1", "--cancel");
+    }
+
     private static void assertRejected(String... args) {
         CliRun run = CliRun.flaredb(env, new byte[0], args);
         assertThat(run.exitCode()).as(run.err()).isEqualTo(2);

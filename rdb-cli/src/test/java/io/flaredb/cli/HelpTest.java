@@ -64,7 +64,8 @@ class HelpTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"", "raw ", "cas ", "store ", "region ", "bench "})
+    @ValueSource(
+            strings = {"", "raw ", "cas ", "store ", "region ", "scheduler ", "config ", "bench "})
     void groupHelpDescribesEachCommandInCompleteSentences(String group) {
         String help = CliRun.words(group + "--help").out();
         String commands = help.split("\nCommands:\n", 2)[1].split("\n\n", 2)[0];

@@ -15,6 +15,7 @@ import io.flaredb.client.retry.RetryableException;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.ClusterInfoMapper;
 import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.spi.SchedulingBackend;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.replication.PdNode;
@@ -56,6 +57,11 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
+    public SchedulingBackend scheduling() {
+        return new EmbeddedScheduling(this, driver.scheduling());
+    }
+
+    @Override
     public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
         return queryPd(deadline, () -> new TimestampRange(driver.allocateTimestamps(count), count));
     }
@@ -82,7 +88,7 @@ final class EmbeddedBackend implements Backend {
     }
 
     /** Runs a query on the calling thread. The placement driver serves these from memory. */
-    private <T> CompletableFuture<T> queryPd(Deadline deadline, Supplier<T> query) {
+    <T> CompletableFuture<T> queryPd(Deadline deadline, Supplier<T> query) {
         return retry.run(
                 deadline,
                 () -> {
@@ -156,7 +162,8 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<Void> removePeer(long regionId, long storeId, Deadline deadline) {
+    public CompletableFuture<Void> removePeer(
+            long regionId, long storeId, boolean force, Deadline deadline) {
         return requiresCluster();
     }
 
@@ -165,7 +172,7 @@ final class EmbeddedBackend implements Backend {
         return requiresCluster();
     }
 
-    private static <T> CompletableFuture<T> requiresCluster() {
+    static <T> CompletableFuture<T> requiresCluster() {
         return CompletableFuture.failedFuture(
                 new RequestRejectedException(
                         "this operation requires a cluster; an embedded store has one replica per region"));

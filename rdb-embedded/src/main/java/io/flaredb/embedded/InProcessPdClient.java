@@ -73,6 +73,7 @@ record InProcessPdClient(PlacementDriver driver) implements PdClient {
                 case PlacementDriverException.InvalidRequest _,
                         PlacementDriverException.WrongCluster _,
                         PlacementDriverException.StoreInUse _,
+                        PlacementDriverException.NotEnoughStores _,
                         PlacementDriverException.BootstrapMismatch _,
                         PlacementDriverException.NotFound _ ->
                         PdException.rejected(message, e);

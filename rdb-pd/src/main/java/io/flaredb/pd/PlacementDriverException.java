@@ -64,6 +64,15 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         }
     }
 
+    /** The change needs more usable stores than the cluster has. */
+    public static final class NotEnoughStores extends PlacementDriverException {
+        private static final long serialVersionUID = 1L;
+
+        public NotEnoughStores(String message) {
+            super(message, null);
+        }
+    }
+
     /** The store or region does not exist. */
     public static final class NotFound extends PlacementDriverException {
         private static final long serialVersionUID = 1L;

@@ -213,7 +213,7 @@ public final class StoreNode implements AutoCloseable {
         if (actual < requested) {
             log.warn(
                     "the cluster was bootstrapped with {} replicas per region instead"
-                            + " of {}; add replicas with region add-peer",
+                            + " of {}; raise the number with config set replicas",
                     actual,
                     requested);
         }

@@ -90,6 +90,7 @@ record StoreRuntime(
                         region -> onRegionChanged(region, confChanges, heartbeats),
                         onFatal);
         MembershipVerifier verifier = new MembershipVerifier(self.storeId(), regions, storeAdmin);
+        StallDetector stallDetector = new StallDetector(engine, regions::all, confChanges);
         HeartbeatTask heartbeatTask =
                 new HeartbeatTask(
                         self,
@@ -101,6 +102,8 @@ record StoreRuntime(
                         regions,
                         confChanges,
                         verifier,
+                        heartbeats::trigger,
+                        stallDetector::isStalled,
                         options.sessionTtl(),
                         options.environment().clock(),
                         onFatal);
@@ -116,7 +119,7 @@ record StoreRuntime(
                         host,
                         options.heartbeatInterval().dividedBy(2),
                         options.environment().meterRegistry()),
-                new StallDetector(engine, regions::all, confChanges));
+                stallDetector);
     }
 
     /** Called when a region's leader or configuration has changed. */

@@ -30,7 +30,8 @@ final class RegionChangeCommands {
     @Command(
             name = "transfer-leader",
             description = "Transfer a region's leadership to the replica on another store.",
-            footer = "%nReturns when that replica is the leader.")
+            footer =
+                    "%nReturns when that replica is the leader. The balance-leaders scheduler may move the leadership again, unless it is paused.")
     static final class TransferLeader extends RegionChange {
         @Option(
                 names = "--to",
@@ -92,6 +93,12 @@ final class RegionChangeCommands {
                 description = "ID of the store to remove the replica from.")
         private long store;
 
+        @Option(
+                names = "--force",
+                description =
+                        "Allow the region to have fewer replicas than configured. The repair scheduler then adds one, unless it is paused.")
+        private boolean force;
+
         @Override
         protected Duration defaultTimeout() {
             return Duration.ofMinutes(2);
@@ -107,7 +114,11 @@ final class RegionChangeCommands {
                                 + Long.toUnsignedString(store)
                                 + " does not exist; see 'flaredb store list'");
             }
-            db.cluster().removePeer(region, store);
+            if (force) {
+                db.cluster().forceRemovePeer(region, store);
+            } else {
+                db.cluster().removePeer(region, store);
+            }
             return output.acknowledge("removed");
         }
     }

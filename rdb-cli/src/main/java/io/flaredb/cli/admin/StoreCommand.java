@@ -20,13 +20,17 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
-/** Implements the {@code flaredb store} commands, which list, compact and remove stores. */
+/**
+ * Implements the {@code flaredb store} commands, which list, compact, decommission and remove
+ * stores.
+ */
 @Command(
         name = "store",
-        description = "List, compact and remove stores.",
+        description = "List, compact, decommission and remove stores.",
         subcommands = {
             StoreCommand.ListStores.class,
             CompactCommand.class,
+            DecommissionCommand.class,
             StoreCommand.RemoveStore.class
         })
 public final class StoreCommand extends CommandGroup {
@@ -64,8 +68,8 @@ public final class StoreCommand extends CommandGroup {
             name = "remove",
             description = "Permanently remove a decommissioned store from the cluster.",
             footer =
-                    "%nRejected while the store is running, while it holds a replica (see 'region"
-                            + " remove-peer'), or while any region has no leader. The data directory of"
+                    "%nRejected while the store is running, while it holds a replica (see 'store"
+                            + " decommission'), or while any region has no leader. The data directory of"
                             + " a removed store cannot be used again.")
     static final class RemoveStore extends ClientCommand {
         @Parameters(

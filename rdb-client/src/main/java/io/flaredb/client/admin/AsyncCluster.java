@@ -20,6 +20,27 @@ public interface AsyncCluster {
     /** See {@link Cluster#removeStore}. */
     CompletableFuture<Void> removeStore(long storeId);
 
+    /** See {@link Cluster#decommissionStore}. */
+    CompletableFuture<Void> decommissionStore(long storeId);
+
+    /** See {@link Cluster#cancelDecommission}. */
+    CompletableFuture<Void> cancelDecommission(long storeId);
+
+    /** See {@link Cluster#settings}. */
+    CompletableFuture<ClusterSettings> settings();
+
+    /** See {@link Cluster#setReplicas}. */
+    CompletableFuture<Void> setReplicas(int replicas);
+
+    /** See {@link Cluster#schedulers}. */
+    CompletableFuture<List<SchedulerInfo>> schedulers();
+
+    /** See {@link Cluster#pauseScheduler}. */
+    CompletableFuture<Void> pauseScheduler(String name);
+
+    /** See {@link Cluster#resumeScheduler}. */
+    CompletableFuture<Void> resumeScheduler(String name);
+
     /** See {@link Cluster#compactStore}. */
     CompletableFuture<CompactionResult> compactStore(long storeId);
 
@@ -34,6 +55,9 @@ public interface AsyncCluster {
 
     /** See {@link Cluster#removePeer}. */
     CompletableFuture<Void> removePeer(long regionId, long storeId);
+
+    /** See {@link Cluster#forceRemovePeer}. */
+    CompletableFuture<Void> forceRemovePeer(long regionId, long storeId);
 
     /** See {@link Cluster#checkRegion}. */
     CompletableFuture<ConsistencyReport> checkRegion(long regionId);

@@ -49,6 +49,53 @@ public interface Cluster {
     void removeStore(long storeId);
 
     /**
+     * Starts moving all replicas off a store, and returns at once. The store can be stopped when
+     * {@link #stores} reports it as {@link StoreInfo.Lifecycle#DECOMMISSIONED}. The request is
+     * durable and idempotent.
+     *
+     * @throws InvalidRequestException if the store does not exist
+     * @throws RequestRejectedException if fewer usable stores than replicas per region would remain
+     */
+    void decommissionStore(long storeId);
+
+    /**
+     * Makes a decommissioning or decommissioned store active again. Moves in flight finish.
+     *
+     * @throws InvalidRequestException if the store does not exist
+     */
+    void cancelDecommission(long storeId);
+
+    /** Returns the cluster's settings. */
+    ClusterSettings settings();
+
+    /**
+     * Sets the number of replicas of each region, and returns at once. The repair scheduler then
+     * adds or removes replicas.
+     *
+     * @throws InvalidRequestException if the number is not between 1 and 7
+     * @throws RequestRejectedException if the cluster has too few usable stores for a higher number
+     */
+    void setReplicas(int replicas);
+
+    /** Returns the schedulers in the order of their priority, starting with {@code repair}. */
+    List<SchedulerInfo> schedulers();
+
+    /**
+     * Stops a scheduler from starting steps until it is resumed, also across restarts. Its steps in
+     * flight continue.
+     *
+     * @throws InvalidRequestException if no scheduler has this name
+     */
+    void pauseScheduler(String name);
+
+    /**
+     * Resumes a paused scheduler.
+     *
+     * @throws InvalidRequestException if no scheduler has this name
+     */
+    void resumeScheduler(String name);
+
+    /**
      * Reclaims the disk space of deleted and overwritten data on a store, and waits until that has
      * finished. Stores also do this automatically for key ranges with many deletions. An embedded
      * store supports this operation.
@@ -87,10 +134,17 @@ public interface Cluster {
      * leader, it transfers leadership first. Has no effect if the store has no replica of the
      * region.
      *
-     * @throws RequestRejectedException if too few of the remaining replicas are available to form a
+     * @throws RequestRejectedException if the region would have fewer replicas than {@link
+     *     #settings} specifies, or if too few of the remaining replicas are available to form a
      *     majority
      */
     void removePeer(long regionId, long storeId);
+
+    /**
+     * Like {@link #removePeer}, but the region may have fewer replicas than configured afterwards.
+     * The repair scheduler then adds a replica unless it is paused.
+     */
+    void forceRemovePeer(long regionId, long storeId);
 
     /**
      * Runs a consistency check on a region. Each replica computes a checksum of its data at the

@@ -53,7 +53,7 @@ public record StoreInfo(
         ACTIVE,
         /** The store receives no new replicas, and its replicas are being moved to other stores. */
         DECOMMISSIONING,
-        /** The store has no replicas and never receives one again. It can be stopped. */
+        /** The store has no replicas and receives none. It can be stopped. */
         DECOMMISSIONED,
         /** This version of the client does not recognize the lifecycle. */
         UNKNOWN

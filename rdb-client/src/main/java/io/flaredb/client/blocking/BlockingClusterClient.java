@@ -3,9 +3,11 @@ package io.flaredb.client.blocking;
 import io.flaredb.client.admin.AsyncCluster;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.admin.ClusterHealth;
+import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import java.util.List;
 
@@ -40,6 +42,41 @@ public final class BlockingClusterClient implements Cluster {
     }
 
     @Override
+    public void decommissionStore(long storeId) {
+        FutureWaiter.change(direct.decommissionStore(storeId));
+    }
+
+    @Override
+    public void cancelDecommission(long storeId) {
+        FutureWaiter.change(direct.cancelDecommission(storeId));
+    }
+
+    @Override
+    public ClusterSettings settings() {
+        return FutureWaiter.read(direct.settings());
+    }
+
+    @Override
+    public void setReplicas(int replicas) {
+        FutureWaiter.change(direct.setReplicas(replicas));
+    }
+
+    @Override
+    public List<SchedulerInfo> schedulers() {
+        return FutureWaiter.read(direct.schedulers());
+    }
+
+    @Override
+    public void pauseScheduler(String name) {
+        FutureWaiter.change(direct.pauseScheduler(name));
+    }
+
+    @Override
+    public void resumeScheduler(String name) {
+        FutureWaiter.change(direct.resumeScheduler(name));
+    }
+
+    @Override
     public CompactionResult compactStore(long storeId) {
         return FutureWaiter.read(direct.compactStore(storeId));
     }
@@ -62,6 +99,11 @@ public final class BlockingClusterClient implements Cluster {
     @Override
     public void removePeer(long regionId, long storeId) {
         FutureWaiter.change(direct.removePeer(regionId, storeId));
+    }
+
+    @Override
+    public void forceRemovePeer(long regionId, long storeId) {
+        FutureWaiter.change(direct.forceRemovePeer(regionId, storeId));
     }
 
     @Override

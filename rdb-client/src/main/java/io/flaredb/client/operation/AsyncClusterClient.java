@@ -2,12 +2,15 @@ package io.flaredb.client.operation;
 
 import io.flaredb.client.admin.AsyncCluster;
 import io.flaredb.client.admin.ClusterHealth;
+import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.spi.Backend;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -44,6 +47,45 @@ public final class AsyncClusterClient implements AsyncCluster {
     }
 
     @Override
+    public CompletableFuture<Void> decommissionStore(long storeId) {
+        return runner.start(
+                deadline -> backend.scheduling().setDecommissioning(storeId, true, deadline));
+    }
+
+    @Override
+    public CompletableFuture<Void> cancelDecommission(long storeId) {
+        return runner.start(
+                deadline -> backend.scheduling().setDecommissioning(storeId, false, deadline));
+    }
+
+    @Override
+    public CompletableFuture<ClusterSettings> settings() {
+        return runner.start(deadline -> backend.scheduling().settings(deadline));
+    }
+
+    @Override
+    public CompletableFuture<Void> setReplicas(int replicas) {
+        return runner.start(deadline -> backend.scheduling().setReplicas(replicas, deadline));
+    }
+
+    @Override
+    public CompletableFuture<List<SchedulerInfo>> schedulers() {
+        return runner.start(deadline -> backend.scheduling().schedulers(deadline));
+    }
+
+    @Override
+    public CompletableFuture<Void> pauseScheduler(String name) {
+        Objects.requireNonNull(name, "name");
+        return runner.start(deadline -> backend.scheduling().setPaused(name, true, deadline));
+    }
+
+    @Override
+    public CompletableFuture<Void> resumeScheduler(String name) {
+        Objects.requireNonNull(name, "name");
+        return runner.start(deadline -> backend.scheduling().setPaused(name, false, deadline));
+    }
+
+    @Override
     public CompletableFuture<CompactionResult> compactStore(long storeId) {
         return runner.start(deadline -> backend.compactStore(storeId, deadline));
     }
@@ -65,7 +107,12 @@ public final class AsyncClusterClient implements AsyncCluster {
 
     @Override
     public CompletableFuture<Void> removePeer(long regionId, long storeId) {
-        return runner.start(deadline -> backend.removePeer(regionId, storeId, deadline));
+        return runner.start(deadline -> backend.removePeer(regionId, storeId, false, deadline));
+    }
+
+    @Override
+    public CompletableFuture<Void> forceRemovePeer(long regionId, long storeId) {
+        return runner.start(deadline -> backend.removePeer(regionId, storeId, true, deadline));
     }
 
     @Override

@@ -79,7 +79,8 @@ final class RegionAdmin {
                 .thenAccept(done -> {});
     }
 
-    CompletableFuture<Void> removePeer(long regionId, long storeId, Deadline deadline) {
+    CompletableFuture<Void> removePeer(
+            long regionId, long storeId, boolean force, Deadline deadline) {
         return regions.sendByRegionId(
                         regionId,
                         RegionMethods.REMOVE_PEER,
@@ -87,6 +88,7 @@ final class RegionAdmin {
                                 RemovePeerRequest.newBuilder()
                                         .setContext(route.context())
                                         .setStoreId(storeId)
+                                        .setForce(force)
                                         .build(),
                         deadline)
                 .thenAccept(done -> {});

@@ -8,6 +8,7 @@ import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.pd.PlacementClient;
+import io.flaredb.client.pd.SchedulingClient;
 import io.flaredb.client.pd.TimestampStream;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
@@ -15,6 +16,7 @@ import io.flaredb.client.routing.RegionLocator;
 import io.flaredb.client.routing.StoreHealth;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.spi.SchedulingBackend;
 import io.flaredb.client.transport.Addresses;
 import io.flaredb.client.transport.ChannelPool;
 import io.flaredb.client.tso.TimestampRange;
@@ -89,6 +91,11 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
+    public SchedulingBackend scheduling() {
+        return new SchedulingClient(placement);
+    }
+
+    @Override
     public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
         return timestamps.next(count, deadline);
     }
@@ -139,8 +146,9 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<Void> removePeer(long regionId, long storeId, Deadline deadline) {
-        return admin.removePeer(regionId, storeId, deadline);
+    public CompletableFuture<Void> removePeer(
+            long regionId, long storeId, boolean force, Deadline deadline) {
+        return admin.removePeer(regionId, storeId, force, deadline);
     }
 
     @Override

@@ -22,6 +22,8 @@ public interface Backend extends AutoCloseable {
     /** Returns the sender for all key-value requests. */
     KvSender kv();
 
+    SchedulingBackend scheduling();
+
     CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline);
 
     CompletableFuture<Long> clusterId(Deadline deadline);
@@ -46,7 +48,8 @@ public interface Backend extends AutoCloseable {
     /** Completes when the new peer has become a voter. */
     CompletableFuture<Void> addPeer(long regionId, long storeId, Deadline deadline);
 
-    CompletableFuture<Void> removePeer(long regionId, long storeId, Deadline deadline);
+    CompletableFuture<Void> removePeer(
+            long regionId, long storeId, boolean force, Deadline deadline);
 
     /** Runs a consistency check. Replicas that do not respond in time are reported as missing. */
     CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline);

@@ -125,6 +125,7 @@ class CrashPointIT {
     void replicasConvergeAfterCrashesDuringSnapshotsAndMembershipChanges() throws Exception {
         try (ReplicatedCluster cluster =
                 new ReplicatedCluster(directory, SERVERS, LogCompactionTrigger.OPTION)) {
+            cluster.pauseSchedulers();
             FlareDb db = cluster.client(OPERATION_TIMEOUT);
             Load load = new Load(db, plan.nextSeed());
             try (load) {
@@ -191,7 +192,7 @@ class CrashPointIT {
             plan.log(point.toString());
             cluster.startArmed(leaving, point, 1);
             if (point == points.getFirst()) {
-                admin(cluster).removePeer(region, store);
+                admin(cluster).forceRemovePeer(region, store);
             }
             cluster.awaitCrash(leaving);
         }

@@ -1,10 +1,12 @@
 package io.flaredb.it.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.it.load.Load;
 import io.flaredb.it.process.FlareProcess;
@@ -26,6 +28,7 @@ class MembershipIT {
     void replacesServerWithoutFailedOperations() throws Exception {
         try (ReplicatedCluster cluster =
                 new ReplicatedCluster(directory, SERVERS, "--initial-regions=m")) {
+            cluster.pauseSchedulers();
             FlareDb db = cluster.client(OPERATION_TIMEOUT);
             Load load = new Load(List.of(db, cluster.client(OPERATION_TIMEOUT)), 3);
             try (load) {
@@ -34,6 +37,12 @@ class MembershipIT {
                 int leaving = ReplicaInspector.leader(cluster, db, Bytes.EMPTY);
                 List<RegionInfo> regions = db.cluster().regions();
                 assertThat(regions).hasSize(2);
+                assertThatThrownBy(() ->
+                                db.cluster()
+                                        .removePeer(
+                                                regions.getFirst().id(), cluster.storeId(leaving)))
+                        .isInstanceOf(RequestRejectedException.class)
+                        .hasMessageContaining("would have 2 of its 3 configured replicas");
                 for (RegionInfo region : regions) {
                     db.cluster().addPeer(region.id(), joining);
                     load.awaitWrites(100);

@@ -265,6 +265,17 @@ public final class ReplicatedCluster implements AutoCloseable {
         return client;
     }
 
+    /** Pauses all schedulers, so that a test can place replicas and leaders by hand. */
+    public void pauseSchedulers() {
+        try (FlareDb db =
+                FlareDb.connect(
+                        pdAddress, FlareDbOptions.defaults().withTimeout(FlareProcess.DEADLINE))) {
+            db.cluster()
+                    .schedulers()
+                    .forEach(scheduler -> db.cluster().pauseScheduler(scheduler.name()));
+        }
+    }
+
     /** Returns the output of all processes, for use in failure messages. */
     @Override
     public String toString() {

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.execution.SchedulingAdmin;
 import java.util.List;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -15,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  * @param splitKeys the region boundaries, in strictly ascending order
  */
 public record BootstrapSpec(int replicas, List<ByteString> splitKeys) {
-    private static final int MAX_REPLICAS = 7;
+    private static final int MAX_REPLICAS = SchedulingAdmin.MAX_REPLICAS;
 
     /** All initial regions, the next peer ID and the settings must fit into one write batch. */
     private static final int MAX_SPLIT_KEYS = SizeLimits.MAX_BATCH_ENTRIES - 3;

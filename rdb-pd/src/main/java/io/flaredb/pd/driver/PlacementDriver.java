@@ -4,6 +4,8 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.execution.SchedulingAdmin;
+import io.flaredb.pd.execution.StepCoordinator;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
@@ -19,10 +21,9 @@ import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RegisterStoreResponse;
-import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
-import io.flaredb.proto.pd.StoreStats;
+import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.ServerEnvironment;
 import java.time.Duration;
@@ -71,7 +72,8 @@ public final class PlacementDriver implements AutoCloseable {
     private final HeartbeatTracker waiting; // stores waiting for bootstrap
     private final RegionStatsCache regionStats;
     private final ClusterBootstrap bootstrap;
-    private final StoreReplacement replacement;
+    private final StepCoordinator steps;
+    private final SchedulingAdmin scheduling;
     private final TimestampOracle oracle;
     private final TimestampRateLimiter timestampLimiter;
     private final RouteDisputes disputes;
@@ -91,7 +93,13 @@ public final class PlacementDriver implements AutoCloseable {
         this.waiting = new HeartbeatTracker(environment.clock()::nanoTime, BOOTSTRAP_WAIT_TIMEOUT);
         this.regionStats = new RegionStatsCache(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.bootstrap = new ClusterBootstrap(waiting::isUp);
-        this.replacement = new StoreReplacement(liveness::isUp);
+        this.steps =
+                new StepCoordinator(
+                        state,
+                        new TermHeartbeats(storeMonitor, regionStats),
+                        this::allocatePeerId,
+                        environment.clock());
+        this.scheduling = new SchedulingAdmin(state, steps, options.maxStoreDownTime());
         this.oracle = oracle;
         this.timestampLimiter = new TimestampRateLimiter(environment.clock()::nanoTime);
         this.disputes = new RouteDisputes(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
@@ -138,9 +146,9 @@ public final class PlacementDriver implements AutoCloseable {
      * Registers a store. Idempotent: the same data directory always receives the same store ID. An
      * empty address denotes an embedded store, which keeps any address that it registered earlier.
      *
-     * <p>A new store that registers the address of a store that is down replaces that store. Region
-     * leaders are then instructed to move the affected peers; see {@link #regionHeartbeat}. If the
-     * replaced store registers again, it keeps the peers that have not been moved yet.
+     * <p>A new store that registers the address of a store that is down replaces that store. The
+     * repair scheduler then moves the affected peers. If the replaced store registers again, it
+     * keeps the peers that have not been moved yet.
      */
     public RegisterStoreResponse registerStore(RegisterStoreRequest request) {
         StoreRegistration registration = StoreRegistration.of(request);
@@ -160,6 +168,8 @@ public final class PlacementDriver implements AutoCloseable {
         }
         liveness.recordHeartbeat(store.id());
         storeMonitor.forget(store.id());
+        steps.stability().connected(store.id());
+        steps.requestRound();
         return RegisterStoreResponse.newBuilder()
                 .setClusterId(clusterId)
                 .setStoreId(store.id())
@@ -236,8 +246,12 @@ public final class PlacementDriver implements AutoCloseable {
                                 requireActive(current, request.getStoreId()),
                                 request.getStats(),
                                 environment.clock().currentTimeMillis()));
-        StoreStats stats = requireStore(after, request.getStoreId()).stats();
-        return StoreHeartbeatResponse.newBuilder().setLogPosition(stats.getLogPosition()).build();
+        StoreRecord store = requireStore(after, request.getStoreId());
+        return StoreHeartbeatResponse.newBuilder()
+                .setLogPosition(store.stats().getLogPosition())
+                .setReplicas(after.config().getReplicas())
+                .setLifecycle(store.lifecycle())
+                .build();
     }
 
     /**
@@ -250,6 +264,12 @@ public final class PlacementDriver implements AutoCloseable {
         StoreRecord store = requireActive(state.current(), request.getStoreId());
         requireAddress(store, StoreRegistration.canonical(request.getAddress()));
         requireIncarnation(store, request.getIncarnation());
+        if (storeMonitor.stateOf(store.id()) != StoreState.STORE_STATE_UP) {
+            steps.stability().connected(store.id());
+        }
+        if (request.getStalled()) {
+            steps.stability().failed(store.id());
+        }
         liveness.recordHeartbeat(request.getStoreId());
         regionStats.update(request);
     }
@@ -258,9 +278,7 @@ public final class PlacementDriver implements AutoCloseable {
      * Records a heartbeat from a region's leader. Information from a stale term or epoch is
      * ignored. {@link RouteDisputes} describes the exception.
      *
-     * @return an instruction to replace a peer, if the region has one on a replaced store. It is
-     *     repeated in each response, with a new peer ID each time, until the replacement is
-     *     complete
+     * @return the next instruction of the region's scheduler step, if it has one
      */
     public RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
         requireCluster(request.getClusterId());
@@ -286,19 +304,12 @@ public final class PlacementDriver implements AutoCloseable {
             return RegionHeartbeatResponse.getDefaultInstance();
         }
         disputes.confirm(route.getRegion().getId());
-        return replacement
-                .nextMove(after, route)
-                .map(this::replace)
-                .orElseGet(RegionHeartbeatResponse::getDefaultInstance);
+        return steps.onHeartbeat(request);
     }
 
-    private RegionHeartbeatResponse replace(StoreReplacement.PeerMove move) {
-        ReplacePeer.Builder replace = ReplacePeer.newBuilder().setRemove(move.remove());
-        Long addOn = move.addOn();
-        if (addOn != null) {
-            replace.setAdd(Peer.newBuilder().setId(allocatePeerId()).setStoreId(addOn));
-        }
-        return RegionHeartbeatResponse.newBuilder().setReplace(replace).build();
+    /** Returns the operations that control the schedulers. */
+    public SchedulingAdmin scheduling() {
+        return scheduling;
     }
 
     /**
@@ -350,6 +361,7 @@ public final class PlacementDriver implements AutoCloseable {
         liveness.forget(storeId);
         waiting.forget(storeId);
         storeMonitor.forget(storeId);
+        steps.stability().forget(storeId);
     }
 
     /**

@@ -26,6 +26,8 @@ final class RequestLimits {
 
     private static final int MAX_LEADERLESS_REGIONS = 4_096;
 
+    private static final int MAX_STEP_ERROR_LENGTH = 512;
+
     private RequestLimits() {}
 
     static void check(StoreHeartbeatRequest heartbeat) {
@@ -50,6 +52,10 @@ final class RequestLimits {
         checkAtMost("conf_version", epoch.getConfVersion(), MAX_EPOCH);
         checkAtMost("version", epoch.getVersion(), MAX_EPOCH);
         checkAtMost("term", heartbeat.getTerm(), MAX_COUNTER);
+        checkAtMost(
+                "the length of step_error",
+                heartbeat.getStepError().length(),
+                MAX_STEP_ERROR_LENGTH);
         checkAtMost("applied_index", heartbeat.getAppliedIndex(), MAX_COUNTER);
         checkAtMost("approximate_size_bytes", heartbeat.getApproximateSizeBytes(), MAX_COUNTER);
     }

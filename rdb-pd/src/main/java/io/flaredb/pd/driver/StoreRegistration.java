@@ -36,8 +36,8 @@ import org.slf4j.LoggerFactory;
  *
  * <ul>
  *   <li>A new store, that is, a server started with an empty data directory, also replaces the
- *       owner and receives its peers; see {@link StoreReplacement}. The registration is rejected if
- *       a region has no quorum without the owner.
+ *       owner and receives its peers from the repair scheduler. The registration is rejected if a
+ *       region has no quorum without the owner.
  *   <li>An existing store takes over only the address, because the owner may return elsewhere with
  *       its data. The exception is an owner that had replaced the registering store, typically
  *       after a temporary start with an empty directory. In that case the peers move back.
@@ -168,7 +168,7 @@ record StoreRegistration(
      */
     private static boolean replacesOwner(
             @Nullable StoreRecord known, StoreRecord owner, ClusterState state) {
-        return known == null || owner.equals(StoreReplacement.successorOf(state, known.id()));
+        return known == null || owner.equals(state.successorOf(known.id()));
     }
 
     /** Returns whether the store is already registered at this address. */

@@ -88,6 +88,21 @@ public record ClusterState(
                 && Long.compareUnsigned(storeId, nextStoreId) < 0;
     }
 
+    /**
+     * Returns the store that finally receives a replaced store's peers, or null if there is none. A
+     * successor may itself have been replaced.
+     */
+    public @Nullable StoreRecord successorOf(long storeId) {
+        StoreRecord found = null;
+        StoreRecord store = stores.get(storeId);
+        // Terminates: registration clears replacedBy, so there is no cycle.
+        while (store != null && store.replacedBy() != 0) {
+            found = stores.get(store.replacedBy());
+            store = found;
+        }
+        return found;
+    }
+
     /** Returns the regions that have a peer on the store, in key order. */
     public Stream<Region> regionsOn(long storeId) {
         return regions.values().stream()

@@ -43,6 +43,13 @@ public final class LeaderTerm {
             // The metadata of a new or upgraded cluster was written without the log, from which
             // later members copy it. If this is interrupted, the next term repeats it.
             MetadataCodec.forEachPage(engine, log::commit);
+            // A replica count that was derived from the regions must not change with them.
+            metadata.change(state ->
+                    new Change(
+                            state,
+                            state.isBootstrapped()
+                                    ? List.of(MetadataCodec.config(state.config()))
+                                    : List.of()));
         }
         recordSelf(metadata, log.group().self().storeId(), address);
         return new LeaderTerm(log, metadata, PlacementDriver.start(clusterId, metadata, options));

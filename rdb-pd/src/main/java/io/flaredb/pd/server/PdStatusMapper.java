@@ -47,6 +47,7 @@ final class PdStatusMapper {
             case PlacementDriverException.WrongCluster wrong -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.BootstrapMismatch other -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.StoreInUse used -> Status.FAILED_PRECONDITION;
+            case PlacementDriverException.NotEnoughStores few -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.AddressTaken taken -> Status.ALREADY_EXISTS;
             case PlacementDriverException.NotFound missing -> Status.NOT_FOUND;
             case PlacementDriverException.NotLeader follower -> Status.UNAVAILABLE;

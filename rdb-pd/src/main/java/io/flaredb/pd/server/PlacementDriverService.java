@@ -11,14 +11,20 @@ import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.AllocatePeerIdResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
+import io.flaredb.proto.pd.DecommissionStoreRequest;
+import io.flaredb.proto.pd.DecommissionStoreResponse;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
+import io.flaredb.proto.pd.GetConfigRequest;
+import io.flaredb.proto.pd.GetConfigResponse;
 import io.flaredb.proto.pd.GetRegionRequest;
 import io.flaredb.proto.pd.GetRegionResponse;
 import io.flaredb.proto.pd.GetStoreRequest;
 import io.flaredb.proto.pd.GetStoreResponse;
 import io.flaredb.proto.pd.GetTsoRequest;
 import io.flaredb.proto.pd.GetTsoResponse;
+import io.flaredb.proto.pd.ListSchedulersRequest;
+import io.flaredb.proto.pd.ListSchedulersResponse;
 import io.flaredb.proto.pd.ListStoresRequest;
 import io.flaredb.proto.pd.ListStoresResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
@@ -31,6 +37,10 @@ import io.flaredb.proto.pd.RemoveStoreRequest;
 import io.flaredb.proto.pd.RemoveStoreResponse;
 import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.proto.pd.ScanRegionsResponse;
+import io.flaredb.proto.pd.SetReplicasRequest;
+import io.flaredb.proto.pd.SetReplicasResponse;
+import io.flaredb.proto.pd.SetSchedulerPausedRequest;
+import io.flaredb.proto.pd.SetSchedulerPausedResponse;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
@@ -224,6 +234,71 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                     driver.requireCluster(request.getClusterId());
                     driver.removeStore(request.getStoreId());
                     return RemoveStoreResponse.getDefaultInstance();
+                });
+    }
+
+    @Override
+    public void decommissionStore(
+            DecommissionStoreRequest request, StreamObserver<DecommissionStoreResponse> observer) {
+        submitWrite(
+                request,
+                observer,
+                driver -> {
+                    driver.requireCluster(request.getClusterId());
+                    if (request.getCancel()) {
+                        driver.scheduling().cancelDecommission(request.getStoreId());
+                    } else {
+                        driver.scheduling().decommission(request.getStoreId());
+                    }
+                    return DecommissionStoreResponse.getDefaultInstance();
+                });
+    }
+
+    @Override
+    public void getConfig(GetConfigRequest request, StreamObserver<GetConfigResponse> observer) {
+        respond(
+                observer,
+                driver -> {
+                    driver.requireCluster(request.getClusterId());
+                    return driver.scheduling().config();
+                });
+    }
+
+    @Override
+    public void setReplicas(
+            SetReplicasRequest request, StreamObserver<SetReplicasResponse> observer) {
+        submitWrite(
+                request,
+                observer,
+                driver -> {
+                    driver.requireCluster(request.getClusterId());
+                    driver.scheduling().setReplicas(request.getReplicas());
+                    return SetReplicasResponse.getDefaultInstance();
+                });
+    }
+
+    @Override
+    public void listSchedulers(
+            ListSchedulersRequest request, StreamObserver<ListSchedulersResponse> observer) {
+        respond(
+                observer,
+                driver -> {
+                    driver.requireCluster(request.getClusterId());
+                    return driver.scheduling().schedulers();
+                });
+    }
+
+    @Override
+    public void setSchedulerPaused(
+            SetSchedulerPausedRequest request,
+            StreamObserver<SetSchedulerPausedResponse> observer) {
+        submitWrite(
+                request,
+                observer,
+                driver -> {
+                    driver.requireCluster(request.getClusterId());
+                    driver.scheduling().setPaused(request.getName(), request.getPaused());
+                    return SetSchedulerPausedResponse.getDefaultInstance();
                 });
     }
 

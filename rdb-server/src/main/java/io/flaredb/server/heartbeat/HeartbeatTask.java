@@ -5,8 +5,9 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
-import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
+import io.flaredb.proto.pd.StoreHeartbeatResponse;
+import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.raft.GroupState;
 import io.flaredb.rpc.LogRateLimiter;
@@ -17,7 +18,6 @@ import io.flaredb.server.placement.StoreAddressCache;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
-import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
@@ -33,6 +33,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -40,7 +41,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Reports the store and the regions that it leads to the placement driver (PD). It also refreshes
- * store addresses and region metadata, and starts the peer replacements that PD requests. Heartbeat
+ * store addresses and region metadata, and starts the scheduler steps that PD sends. Heartbeat
  * thread only.
  */
 public final class HeartbeatTask implements Runnable {
@@ -69,6 +70,8 @@ public final class HeartbeatTask implements Runnable {
     private final ConfChangeCoordinator confChanges;
     private final MembershipVerifier verifier;
     private final FullDiskHandler fullDiskHandler;
+    private final StepRunner steps;
+    private final BooleanSupplier isStalled;
     private final LogRateLimiter unconfirmedLog = new LogRateLimiter();
     private final Duration sessionTtl;
     private final Consumer<Throwable> onFatal;
@@ -90,6 +93,8 @@ public final class HeartbeatTask implements Runnable {
      *
      * @param incarnation the value with which this process registered
      * @param address the store's advertised address
+     * @param triggerHeartbeat schedules an extra run of this task
+     * @param isStalled tests whether the store cannot serve clients
      * @param onFatal called if another store has taken this store's address, or if the data
      *     directory has been replaced or rolled back
      */
@@ -103,6 +108,8 @@ public final class HeartbeatTask implements Runnable {
             PeerRegistry regions,
             ConfChangeCoordinator confChanges,
             MembershipVerifier verifier,
+            Runnable triggerHeartbeat,
+            BooleanSupplier isStalled,
             Duration sessionTtl,
             TimeSource clock,
             Consumer<Throwable> onFatal) {
@@ -117,6 +124,8 @@ public final class HeartbeatTask implements Runnable {
         this.regions = regions;
         this.confChanges = confChanges;
         this.verifier = verifier;
+        this.steps = new StepRunner(confChanges, triggerHeartbeat);
+        this.isStalled = isStalled;
         this.fullDiskHandler =
                 new FullDiskHandler(engine.replicas().diskSpace(), regions, confChanges);
         this.sessionTtl = sessionTtl;
@@ -207,6 +216,7 @@ public final class HeartbeatTask implements Runnable {
                         .setClusterId(self.clusterId())
                         .setStoreId(self.storeId())
                         .setAddress(address)
+                        .setStalled(isStalled.getAsBoolean())
                         .setIncarnation(incarnation)
                         .addAllLeaderlessRegionIds(leaderlessRegionIds())
                         .setStats(
@@ -235,7 +245,11 @@ public final class HeartbeatTask implements Runnable {
      */
     private void sendStoreHeartbeat(StoreHeartbeatRequest heartbeat) {
         try {
-            checkNotRolledBack(pd.storeHeartbeat(heartbeat).getLogPosition());
+            StoreHeartbeatResponse response = pd.storeHeartbeat(heartbeat);
+            checkNotRolledBack(response.getLogPosition());
+            confChanges.setConfiguredReplicas(response.getReplicas());
+            verifier.setDecommissioning(
+                    response.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_ACTIVE);
         } catch (PdException e) {
             if (e.isAddressTaken()) {
                 onFatal.accept(e);
@@ -295,7 +309,7 @@ public final class HeartbeatTask implements Runnable {
     private void reportRegion(RegionPeer region, long term) {
         ConfChangeCoordinator.syncDescriptor(region);
         RegionHeartbeatRequest request =
-                RegionHeartbeatRequest.newBuilder()
+                steps.newHeartbeat(region)
                         .setClusterId(self.clusterId())
                         .setRegion(region.descriptor())
                         .setLeader(region.self())
@@ -316,9 +330,7 @@ public final class HeartbeatTask implements Runnable {
             return;
         }
         rejectedRegions.remove(region.id());
-        if (response.hasReplace()) {
-            replace(region, response.getReplace());
-        }
+        steps.start(region, response);
     }
 
     /**
@@ -347,25 +359,6 @@ public final class HeartbeatTask implements Runnable {
         return pd.region(self.clusterId(), region.range().startInclusive())
                 .filter(fromPd -> fromPd.getId() == region.id().value())
                 .orElse(null);
-    }
-
-    private void replace(RegionPeer region, ReplacePeer replace) {
-        Thread.ofVirtual()
-                .name("replace-peer")
-                .start(() -> {
-                    try {
-                        confChanges.replace(region, replace);
-                    } catch (RegionException e) {
-                        log.debug(
-                                "region {}: peer replacement skipped because the leader is busy or has changed",
-                                region.id(),
-                                e);
-                    } catch (RuntimeException e) {
-                        log.info(
-                                "peer replacement failed; the placement driver will retry: {}",
-                                e.getMessage());
-                    }
-                });
     }
 
     /** Learns from PD about configuration changes that this store missed while it was down. */

@@ -69,6 +69,7 @@ public final class ConfChangeCoordinator {
     private final StoreAdminClient storeAdmin;
     private final LongSupplier newPeerIds;
     private final Duration electionTimeout;
+    private volatile int configuredReplicas; // 0 until the placement driver has reported it
 
     /**
      * Creates a coordinator.
@@ -80,6 +81,11 @@ public final class ConfChangeCoordinator {
         this.storeAdmin = storeAdmin;
         this.newPeerIds = newPeerIds;
         this.electionTimeout = electionTimeout;
+    }
+
+    /** Sets the number of replicas below which {@link #removePeer} must be forced. */
+    public void setConfiguredReplicas(int replicas) {
+        configuredReplicas = replicas;
     }
 
     /**
@@ -245,13 +251,15 @@ public final class ConfChangeCoordinator {
      * Removes the replica on a store and deletes its data. If that replica is the leader, transfers
      * leadership and redirects the caller to the new leader.
      *
+     * @param force whether the region may have fewer replicas than configured afterwards
      * @return the updated descriptor
      * @throws RegionException NotLeader or ServerIsBusy
      * @throws IllegalArgumentException if it is the only replica
-     * @throws ChangeRejectedException if the remaining live replicas would not form a quorum
+     * @throws ChangeRejectedException if too few replicas would remain, or if the remaining live
+     *     replicas would not form a quorum
      * @throws ChangeFailedException if the change is not committed
      */
-    public Region removePeer(RegionPeer region, long storeId) {
+    public Region removePeer(RegionPeer region, long storeId, boolean force) {
         region.checkIsLeader();
         return runExclusively(
                 region,
@@ -266,26 +274,41 @@ public final class ConfChangeCoordinator {
                                 "store %s has the only replica of region %s; add another replica first"
                                         .formatted(Long.toUnsignedString(storeId), region.id()));
                     }
-                    if (removed.equals(region.self())) {
-                        checkQuorumAfterRemoval(region, before, removed);
-                        transferLeaderToAnyPeer(region);
-                        throw RegionErrors.notLeader(region, region.state().leader());
+                    if (!force) {
+                        checkConfiguredReplicas(region, before);
                     }
-                    boolean isAlive = isAlive(region, removed);
-                    Region descriptor = remove(region, before, removed);
-                    // An unresponsive store would block the call. It cleans up on its own later.
-                    if (isAlive) {
-                        destroyQuietly(descriptor, removed);
-                    }
-                    return descriptor;
+                    return remove(region, before, removed);
                 });
     }
 
-    private static Region remove(RegionPeer region, Region before, Peer removed) {
+    private void checkConfiguredReplicas(RegionPeer region, Region before) {
+        int configured = configuredReplicas;
+        if (before.getPeersCount() <= configured) {
+            throw new ChangeRejectedException(
+                    ("region %s would have %d of its %d configured replicas; add another replica first,"
+                                    + " or force the removal (--force)")
+                            .formatted(region.id(), before.getPeersCount() - 1, configured),
+                    null);
+        }
+    }
+
+    /** Removes a peer. A leader instead transfers its leadership and throws NotLeader. */
+    private Region remove(RegionPeer region, Region before, Peer removed) {
         checkQuorumAfterRemoval(region, before, removed);
+        if (removed.equals(region.self())) {
+            transferLeaderToAnyPeer(region);
+            throw RegionErrors.notLeader(region, region.state().leader());
+        }
+        boolean isAlive = isAlive(region, removed);
         awaitConfChange(region, region.group().removePeer(PeerRegistry.raftPeer(removed)));
-        return awaitDescriptorUpdate(
-                region, descriptor -> !descriptor.getPeersList().contains(removed));
+        Region after =
+                awaitDescriptorUpdate(
+                        region, descriptor -> !descriptor.getPeersList().contains(removed));
+        // An unresponsive store would block the call. It cleans up on its own later.
+        if (isAlive) {
+            destroyQuietly(after, removed);
+        }
+        return after;
     }
 
     /**
@@ -365,8 +388,9 @@ public final class ConfChangeCoordinator {
     }
 
     /**
-     * Replaces the peer of a lost store by adding the new peer and then removing the old one.
-     * Completed steps are skipped, so a retry finishes an interrupted replacement.
+     * Executes a scheduler's instruction by adding the new peer and then removing the old one.
+     * Either may be absent. Completed stages are skipped, and an instruction for another epoch is
+     * ignored.
      *
      * <p>A single joint change would be unsafe. Until it commits, the leader confirms its
      * leadership only with a quorum of the new configuration, while the old configuration could
@@ -374,7 +398,8 @@ public final class ConfChangeCoordinator {
      *
      * @throws RegionException NotLeader or ServerIsBusy
      * @throws ChangeRejectedException if the new store does not respond or rejects the replica, if
-     *     the old peer is responding, or if the remaining live replicas would not form a quorum
+     *     the old peer is responding and too few others are, or if the remaining live replicas
+     *     would not form a quorum
      * @throws ChangeFailedException if the new replica does not catch up or a change is not
      *     committed
      */
@@ -384,7 +409,9 @@ public final class ConfChangeCoordinator {
                 region,
                 () -> {
                     Region descriptor = upToDateDescriptor(region);
-                    if (!descriptor.getPeersList().contains(replace.getRemove())) {
+                    if ((replace.hasEpoch() && !replace.getEpoch().equals(descriptor.getEpoch()))
+                            || (replace.hasRemove()
+                                    && !descriptor.getPeersList().contains(replace.getRemove()))) {
                         return descriptor;
                     }
                     if (replace.hasAdd()
@@ -392,18 +419,24 @@ public final class ConfChangeCoordinator {
                                     == null) {
                         descriptor = add(region, descriptor, replace.getAdd());
                     }
-                    // The placement driver's metadata may be wrong.
-                    if (isAlive(region, replace.getRemove())) {
-                        throw new ChangeRejectedException(
-                                "not replacing the replica of region %s on store %s because it is responding"
-                                        .formatted(
-                                                region.id(),
-                                                Long.toUnsignedString(
-                                                        replace.getRemove().getStoreId())),
-                                null);
+                    if (!replace.hasRemove()) {
+                        return descriptor;
                     }
+                    checkDispensable(region, replace.getRemove(), replace.getReplicas());
                     return remove(region, descriptor, replace.getRemove());
                 });
+    }
+
+    /** The placement driver's metadata may be wrong, so the leader checks the redundancy itself. */
+    private static void checkDispensable(RegionPeer region, Peer peer, int replicas) {
+        List<io.flaredb.raft.RaftPeer> alive = aliveVoters(region);
+        if (alive.contains(PeerRegistry.raftPeer(peer))
+                && (replicas == 0 || alive.size() <= replicas)) {
+            throw new ChangeRejectedException(
+                    "not removing the replica of region %s on store %s because it is responding and too few other replicas are"
+                            .formatted(region.id(), Long.toUnsignedString(peer.getStoreId())),
+                    null);
+        }
     }
 
     /**

@@ -43,6 +43,7 @@ public final class MembershipVerifier {
     private final PeerRegistry regions;
     private final MembershipSource otherStores;
     private final Semaphore queries = new Semaphore(MAX_CONCURRENT_QUERIES, true);
+    private volatile boolean decommissioning;
 
     /** Queries the replicas on other stores. */
     public interface MembershipSource {
@@ -59,6 +60,11 @@ public final class MembershipVerifier {
         this.storeId = storeId;
         this.regions = regions;
         this.otherStores = otherStores;
+    }
+
+    /** Sets whether this store rejects new replicas because it is being decommissioned. */
+    public void setDecommissioning(boolean value) {
+        decommissioning = value;
     }
 
     /**
@@ -116,6 +122,12 @@ public final class MembershipVerifier {
         RegionPeer existing = regions.find(new RegionId(region.getId()));
         if (existing != null && existing.self().equals(peer)) {
             return null;
+        }
+        if (decommissioning) {
+            throw new ChangeRejectedException(
+                    "store %s accepts no replicas because it is being decommissioned; cancel that first"
+                            .formatted(Long.toUnsignedString(storeId)),
+                    null);
         }
         GetMembershipResponse view = query(leaderStoreId, region.getId());
         if (view == null

@@ -112,7 +112,9 @@ public final class RegionService extends FlareRegionImplBase {
                 () -> {
                     RegionPeer region = router.leader(request.getContext());
                     return RemovePeerResponse.newBuilder()
-                            .setRegion(confChanges.removePeer(region, request.getStoreId()))
+                            .setRegion(
+                                    confChanges.removePeer(
+                                            region, request.getStoreId(), request.getForce()))
                             .build();
                 });
     }

@@ -46,6 +46,8 @@ public final class StallDetector implements AutoCloseable {
     private final List<StallProbe> probes = new ArrayList<>();
     private final Map<RegionPeer, RegionWatch> watches = new HashMap<>();
 
+    private volatile boolean stalled;
+
     /** Creates a detector that watches the disk and the state machines once it is started. */
     public StallDetector(
             StorageEngine engine,
@@ -85,6 +87,7 @@ public final class StallDetector implements AutoCloseable {
                         .collect(Collectors.toSet());
         watches.keySet().retainAll(replicated);
         if (replicated.isEmpty()) {
+            stalled = false;
             return;
         }
         boolean diskIsStalled = disk.sample();
@@ -94,9 +97,18 @@ public final class StallDetector implements AutoCloseable {
                 storeProblem = probe.problem();
             }
         }
+        boolean anyProblem = diskIsStalled;
         for (RegionPeer region : replicated) {
-            watches.computeIfAbsent(region, RegionWatch::new).check(storeProblem, diskIsStalled);
+            anyProblem |=
+                    watches.computeIfAbsent(region, RegionWatch::new)
+                            .check(storeProblem, diskIsStalled);
         }
+        stalled = anyProblem;
+    }
+
+    /** Returns whether the last check found a stall. Thread-safe. */
+    public boolean isStalled() {
+        return stalled;
     }
 
     /** Stops the checks and waits for a running one. */
@@ -118,7 +130,8 @@ public final class StallDetector implements AutoCloseable {
             this.apply = StallProbe.ofApply(region::applyingIndex);
         }
 
-        void check(@Nullable String storeProblem, boolean diskIsStalled) {
+        /** Returns whether this store cannot serve the region. */
+        boolean check(@Nullable String storeProblem, boolean diskIsStalled) {
             String problem = apply.sample() ? apply.problem() : storeProblem;
             if (diskIsStalled) {
                 problem = commitsWithoutThisStore() ? disk.problem() : null;
@@ -132,6 +145,7 @@ public final class StallDetector implements AutoCloseable {
                 Thread.ofVirtual().name("leader-transfer").start(this::transferLeadership);
                 checksUntilNextTransfer = CHECKS_BETWEEN_TRANSFERS;
             }
+            return problem != null;
         }
 
         /**

@@ -129,8 +129,52 @@ class MembershipVerifierTest {
                                     leader, ReplacePeer.newBuilder().setRemove(added).build()))
                     .hasMessageContaining("because it is responding");
 
-            changes.removePeer(leader, 2);
+            changes.removePeer(leader, 2, true);
             await().atMost(TestStores.DEADLINE).until(() -> stores.node(2).regions().isEmpty());
+        }
+    }
+
+    @Test
+    void rejectsDelayedCreationOfADestroyedPeer() {
+        try (TestStores stores = new TestStores(dir, 1)) {
+            stores.start(1);
+            stores.start(2);
+            RegionPeer leader = stores.leader();
+            ConfChangeCoordinator changes = stores.node(1).confChanges();
+            var delayed =
+                    CreateReplicaRequest.newBuilder()
+                            .setClusterId(stores.clusterId())
+                            .setRegion(leader.descriptor())
+                            .setLeaderStoreId(1);
+            delayed.setPeer(
+                    changes.addPeer(leader, 2).getPeersList().stream()
+                            .filter(peer -> peer.getStoreId() == 2)
+                            .findFirst()
+                            .orElseThrow());
+            changes.removePeer(leader, 2, true);
+            await().atMost(TestStores.DEADLINE).until(() -> stores.node(2).regions().isEmpty());
+
+            assertNotCreated(stores, delayed, "store 1 has not confirmed");
+
+            // Nor does the request displace the store's next peer.
+            changes.addPeer(leader, 2);
+            Peer current = stores.node(2).regions().iterator().next().self();
+            assertRejected(
+                    stores,
+                    2,
+                    stub -> stub.createReplica(delayed.build()),
+                    "store 1 has not confirmed");
+            assertThat(stores.node(2).regions())
+                    .extracting(RegionPeer::self)
+                    .containsExactly(current);
+
+            // A delayed instruction of the placement driver is ignored as well.
+            ReplacePeer.Builder removal =
+                    ReplacePeer.newBuilder().setRemove(current).setReplicas(1);
+            changes.replace(leader, removal.setEpoch(delayed.getRegion().getEpoch()).build());
+            assertThat(leader.descriptor().getPeersList()).contains(current);
+            changes.replace(leader, removal.setEpoch(leader.descriptor().getEpoch()).build());
+            assertThat(leader.descriptor().getPeersList()).doesNotContain(current);
         }
     }
 
@@ -156,7 +200,7 @@ class MembershipVerifierTest {
                         RegionPeer leader = stores.leader();
                         return stores.node(leader.self().getStoreId())
                                         .confChanges()
-                                        .removePeer(leader, 3)
+                                        .removePeer(leader, 3, true)
                                         .getPeersCount()
                                 == 2;
                     });

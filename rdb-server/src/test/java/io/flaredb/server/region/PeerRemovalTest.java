@@ -66,7 +66,7 @@ class PeerRemovalTest {
 
     @Test
     void rejectsFollowerRemovalThatWouldLoseQuorum() {
-        assertThatThrownBy(() -> node().confChanges().removePeer(leader, liveFollower))
+        assertThatThrownBy(() -> node().confChanges().removePeer(leader, liveFollower, true))
                 .isInstanceOf(ChangeRejectedException.class)
                 .hasMessage(
                         "removing the replica of region 1 on store %d would lose"
@@ -79,7 +79,7 @@ class PeerRemovalTest {
     @Test
     void rejectsLeaderRemovalThatWouldLoseQuorum() {
         long self = leader.self().getStoreId();
-        assertThatThrownBy(() -> node().confChanges().removePeer(leader, self))
+        assertThatThrownBy(() -> node().confChanges().removePeer(leader, self, true))
                 .isInstanceOf(ChangeRejectedException.class)
                 .hasMessageContaining("are not responding: 3");
         assertThat(leader.isLeader()).isTrue();
@@ -88,10 +88,10 @@ class PeerRemovalTest {
 
     @Test
     void removesDownReplicaAndThenLiveFollower() {
-        Region without = node().confChanges().removePeer(leader, 3);
+        Region without = node().confChanges().removePeer(leader, 3, true);
         assertThat(without.getPeersList()).hasSize(2);
         assertAcceptsWrites();
-        assertThat(node().confChanges().removePeer(leader, liveFollower).getPeersList())
+        assertThat(node().confChanges().removePeer(leader, liveFollower, true).getPeersList())
                 .containsExactly(leader.self());
         assertAcceptsWrites();
         await().atMost(Duration.ofSeconds(30))

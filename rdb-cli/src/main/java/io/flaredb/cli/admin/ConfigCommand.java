@@ -1,0 +1,84 @@
+package io.flaredb.cli.admin;
+
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.CommandGroup;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.Table;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.admin.ClusterSettings;
+import io.flaredb.pd.execution.SchedulingAdmin;
+import java.util.List;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Parameters;
+
+/** Implements the {@code flaredb config} commands, which show and change a cluster's settings. */
+@Command(
+        name = "config",
+        description = "Show and change the cluster's settings.",
+        subcommands = {ConfigCommand.ShowConfig.class, ConfigCommand.SetConfig.class})
+public final class ConfigCommand extends CommandGroup {
+    record ConfigJson(int replicas, int pdMembers, long maxStoreDownTimeMs) {}
+
+    @Command(name = "show", description = "Show the cluster's settings.")
+    static final class ShowConfig extends ClientCommand {
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            ClusterSettings settings = db.cluster().settings();
+            long downMillis = settings.maxStoreDownTime().toMillis();
+            if (output.isJson()) {
+                output.json(new ConfigJson(settings.replicas(), settings.pdMembers(), downMillis));
+                return ExitCode.OK;
+            }
+            Table table = new Table("SETTING", "VALUE");
+            table.add(List.of("replicas", String.valueOf(settings.replicas())));
+            table.add(
+                    List.of(
+                            "pd-members",
+                            settings.pdMembers() == 0
+                                    ? "manual"
+                                    : String.valueOf(settings.pdMembers())));
+            table.add(List.of("max-store-down-time", duration(downMillis)));
+            table.lines().forEach(output::line);
+            return ExitCode.OK;
+        }
+
+        private static String duration(long millis) {
+            if (millis % 60_000 == 0) {
+                return millis / 60_000 + "m";
+            }
+            return millis % 1_000 == 0 ? millis / 1_000 + "s" : millis + "ms";
+        }
+    }
+
+    @Command(name = "set", description = "Change a setting.", subcommands = SetReplicas.class)
+    static final class SetConfig extends CommandGroup {}
+
+    @Command(
+            name = "replicas",
+            description = "Set the number of replicas of each region.",
+            footer =
+                    "%nReturns at once. The repair scheduler then adds or removes replicas; see"
+                            + " 'scheduler list'. A higher number is rejected if the cluster has too few stores.")
+    static final class SetReplicas extends ClientCommand {
+        @Parameters(
+                paramLabel = "N",
+                converter = ReplicaCount.class,
+                description =
+                        "From 1 to 7. A region with 3 replicas tolerates the loss of one store.")
+        private int replicas;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            db.cluster().setReplicas(replicas);
+            return output.acknowledge("changed");
+        }
+    }
+
+    static final class ReplicaCount extends Converters.Count {
+        ReplicaCount() {
+            super(SchedulingAdmin.MAX_REPLICAS);
+        }
+    }
+}

@@ -1,0 +1,15 @@
+package io.flaredb.client.admin;
+
+import java.time.Duration;
+
+/**
+ * The settings that control a cluster's replication.
+ *
+ * @param replicas the number of replicas that each region should have, or 0 before the cluster has
+ *     been initialized
+ * @param pdMembers the number of members that the placement driver maintains, or 0 if an operator
+ *     manages the members
+ * @param maxStoreDownTime the time without a heartbeat after which a store's replicas are rebuilt
+ *     on other stores. It is an option of the process that leads the placement driver.
+ */
+public record ClusterSettings(int replicas, int pdMembers, Duration maxStoreDownTime) {}

@@ -1,0 +1,103 @@
+package io.flaredb.pd.execution;
+
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.pd.schedule.ClusterView;
+import io.flaredb.pd.schedule.RegionView;
+import io.flaredb.pd.schedule.SchedulerKind;
+import io.flaredb.pd.schedule.StepLimits;
+import io.flaredb.pd.schedule.StoreView;
+import io.flaredb.pd.schedule.StoreView.Liveness;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.pd.RegionRoute;
+import java.util.List;
+import java.util.Set;
+import java.util.function.LongSupplier;
+import java.util.stream.Collectors;
+
+/** Combines the metadata and the heartbeats into the input of the schedulers. Thread-safe. */
+final class ClusterObserver {
+    private final HeartbeatView heartbeats;
+    private final StoreStability stability;
+    private final LongSupplier nanoClock;
+    private final long termStartNanos;
+
+    ClusterObserver(HeartbeatView heartbeats, StoreStability stability, LongSupplier nanoClock) {
+        this.heartbeats = heartbeats;
+        this.stability = stability;
+        this.nanoClock = nanoClock;
+        this.termStartNanos = nanoClock.getAsLong();
+    }
+
+    /** Returns whether the term is so new that healthy stores may not have reported yet. */
+    boolean isWarmingUp() {
+        return nanoClock.getAsLong() - termStartNanos < StoreStability.SETTLING_TIME.toNanos();
+    }
+
+    /** The step of a region without a leader cannot proceed, so it does not use up the limits. */
+    ClusterView cluster(ClusterState state) {
+        boolean isWarmingUp = isWarmingUp();
+        return new ClusterView(
+                stores(state),
+                state.regions().values().stream().map(this::region).toList(),
+                state.steps().values().stream()
+                        .filter(step -> isWarmingUp || heartbeats.hasLeader(step.getRegionId()))
+                        .filter(StepMapper::isKnown)
+                        .map(StepMapper::fromProto)
+                        .toList(),
+                state.config().getReplicas(),
+                state.config().getRemovingSurplus(),
+                state.config().getPausedSchedulersList().stream()
+                        .flatMap(name -> SchedulerKind.ofLabel(name).stream())
+                        .collect(Collectors.toSet()),
+                StepLimits.DEFAULT);
+    }
+
+    List<StoreView> stores(ClusterState state) {
+        return state.stores().keySet().stream().map(id -> store(state, id)).toList();
+    }
+
+    /** Returns the view of a store. A store that is not registered is down. */
+    StoreView store(ClusterState state, long id) {
+        StoreRecord store = state.stores().get(id);
+        if (store == null) {
+            return new StoreView(id, Liveness.DOWN, "", false, false, 0, false);
+        }
+        StoreRecord successor = state.successorOf(id);
+        return new StoreView(
+                id,
+                switch (heartbeats.stateOf(id)) {
+                    case STORE_STATE_UP -> Liveness.UP;
+                    case STORE_STATE_DOWN -> Liveness.DOWN;
+                    case STORE_STATE_DISCONNECTED, STORE_STATE_UNSPECIFIED, UNRECOGNIZED ->
+                            Liveness.DISCONNECTED;
+                },
+                store.zone(),
+                !store.hasStats() || store.stats().getWritable(),
+                !store.isActive(),
+                successor == null ? 0 : successor.id(),
+                !stability.isStable(id));
+    }
+
+    /** Returns whether a store is up, or may be up without having reported in this term yet. */
+    boolean mayBeUp(StoreView store) {
+        return store.liveness() == Liveness.UP
+                || (store.liveness() == Liveness.DISCONNECTED
+                        && store.successor() == 0
+                        && isWarmingUp());
+    }
+
+    private RegionView region(RegionRoute route) {
+        long id = route.getRegion().getId();
+        List<Peer> peers = route.getRegion().getPeersList();
+        Set<Long> unresponsive = heartbeats.unresponsivePeerIds(id);
+        return new RegionView(
+                id,
+                peers.stream().map(Peer::getStoreId).toList(),
+                heartbeats.hasLeader(id) ? route.getLeader().getStoreId() : 0,
+                peers.stream()
+                        .filter(peer -> unresponsive.contains(peer.getId()))
+                        .map(Peer::getStoreId)
+                        .collect(Collectors.toSet()));
+    }
+}

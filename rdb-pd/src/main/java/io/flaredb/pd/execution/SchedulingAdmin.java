@@ -1,0 +1,211 @@
+package io.flaredb.pd.execution;
+
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.metadata.MetadataStore;
+import io.flaredb.pd.metadata.MetadataStore.Change;
+import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.pd.schedule.SchedulerKind;
+import io.flaredb.proto.pd.ClusterConfig;
+import io.flaredb.proto.pd.GetConfigResponse;
+import io.flaredb.proto.pd.ListSchedulersResponse;
+import io.flaredb.proto.pd.SchedulerStatus;
+import io.flaredb.proto.pd.StoreLifecycle;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+
+/**
+ * Serves the requests that control the schedulers: cluster settings, pausing and decommissioning.
+ * Queries do not block. Changes are idempotent and block until they are committed. Thread-safe.
+ */
+public final class SchedulingAdmin {
+    /** The highest configurable number of replicas per region. */
+    public static final int MAX_REPLICAS = 7;
+
+    /** More than the step limits allow, unless regions have lost their leaders. */
+    private static final int MAX_LISTED_STEPS = 256;
+
+    private static final int MAX_PRINTED_NAME_LENGTH = 64;
+
+    private final MetadataStore metadata;
+    private final StepCoordinator coordinator;
+    private final Duration maxStoreDownTime;
+
+    public SchedulingAdmin(
+            MetadataStore metadata, StepCoordinator coordinator, Duration maxStoreDownTime) {
+        this.metadata = metadata;
+        this.coordinator = coordinator;
+        this.maxStoreDownTime = maxStoreDownTime;
+    }
+
+    public GetConfigResponse config() {
+        return GetConfigResponse.newBuilder()
+                .setConfig(metadata.current().config())
+                .setMaxStoreDownTimeMs(maxStoreDownTime.toMillis())
+                .build();
+    }
+
+    /** Returns the schedulers in the order of their priority, with their steps in flight. */
+    public ListSchedulersResponse schedulers() {
+        ClusterState state = metadata.current();
+        ListSchedulersResponse.Builder response = ListSchedulersResponse.newBuilder();
+        for (SchedulerKind kind : SchedulerKind.values()) {
+            SchedulerStatus.Builder scheduler =
+                    response.addSchedulersBuilder()
+                            .setName(kind.label())
+                            .setPaused(
+                                    state.config()
+                                            .getPausedSchedulersList()
+                                            .contains(kind.label()));
+            state.steps().values().stream()
+                    .filter(step -> step.getScheduler().equals(kind.label()))
+                    .limit(MAX_LISTED_STEPS)
+                    .map(step ->
+                            step.toBuilder()
+                                    .setLastError(coordinator.lastError(step.getRegionId())))
+                    .forEach(scheduler::addSteps);
+        }
+        return response.build();
+    }
+
+    /**
+     * Pauses or resumes a scheduler. Its steps in flight continue.
+     *
+     * @throws PlacementDriverException.InvalidRequest if no scheduler has this name
+     */
+    public void setPaused(String name, boolean paused) {
+        if (SchedulerKind.ofLabel(name).isEmpty()) {
+            throw new PlacementDriverException.InvalidRequest(
+                    "scheduler \"%s\" does not exist; the schedulers are %s"
+                            .formatted(
+                                    name.substring(
+                                                    0,
+                                                    Math.min(
+                                                            name.length(), MAX_PRINTED_NAME_LENGTH))
+                                            .replaceAll("[^ -~]", "?"),
+                                    Arrays.stream(SchedulerKind.values())
+                                            .map(SchedulerKind::label)
+                                            .collect(Collectors.joining(", "))));
+        }
+        changeConfig(state -> {
+            Set<String> names = new TreeSet<>(state.config().getPausedSchedulersList());
+            if (paused) {
+                names.add(name);
+            } else {
+                names.remove(name);
+            }
+            return state.config().toBuilder()
+                    .clearPausedSchedulers()
+                    .addAllPausedSchedulers(names)
+                    .build();
+        });
+    }
+
+    /**
+     * Sets the number of replicas per region. The repair scheduler then adds or removes replicas.
+     *
+     * @throws PlacementDriverException.InvalidRequest if the number is out of range
+     * @throws PlacementDriverException.NotEnoughStores if the number rises above that of the usable
+     *     stores, or if the cluster has no regions yet
+     */
+    public void setReplicas(int replicas) {
+        if (replicas < 1 || replicas > MAX_REPLICAS) {
+            throw new PlacementDriverException.InvalidRequest(
+                    "replicas is %s; it must be between 1 and %d"
+                            .formatted(Integer.toUnsignedString(replicas), MAX_REPLICAS));
+        }
+        changeConfig(state -> {
+            ClusterConfig config = state.config();
+            if (!state.isBootstrapped()) {
+                throw new PlacementDriverException.NotEnoughStores(
+                        "the cluster has no regions yet; start its stores first");
+            }
+            long usable = usableStores(state, 0);
+            if (replicas > config.getReplicas() && replicas > usable) {
+                throw new PlacementDriverException.NotEnoughStores(
+                        "%d replicas need %d stores, but the number of stores that are up, writable and not decommissioned is %d; add stores first"
+                                .formatted(replicas, replicas, usable));
+            }
+            return config.toBuilder()
+                    .setReplicas(replicas)
+                    .setRemovingSurplus(
+                            config.getRemovingSurplus() || replicas < config.getReplicas())
+                    .build();
+        });
+    }
+
+    /**
+     * Starts moving all replicas off a store.
+     *
+     * @throws PlacementDriverException.NotFound if the store is not registered
+     * @throws PlacementDriverException.NotEnoughStores if fewer usable stores than replicas would
+     *     remain
+     */
+    public void decommission(long storeId) {
+        change(state -> {
+            StoreRecord store = requireStore(state, storeId);
+            long remaining = usableStores(state, storeId);
+            int needed = Math.max(1, state.config().getReplicas());
+            if (store.isActive() && remaining < needed) {
+                throw new PlacementDriverException.NotEnoughStores(
+                        "cannot decommission store %s: replicas is %d, but the number of other stores that are up, writable and not decommissioned is %d; add a store first"
+                                .formatted(Long.toUnsignedString(storeId), needed, remaining));
+            }
+            return withLifecycle(state, store, SchedulingRound.drainingLifecycle(state, store));
+        });
+    }
+
+    /**
+     * Makes a store active again. The moves in flight finish.
+     *
+     * @throws PlacementDriverException.NotFound if the store is not registered
+     */
+    public void cancelDecommission(long storeId) {
+        change(state ->
+                withLifecycle(
+                        state,
+                        requireStore(state, storeId),
+                        StoreLifecycle.STORE_LIFECYCLE_ACTIVE));
+    }
+
+    private long usableStores(ClusterState state, long exceptStoreId) {
+        ClusterObserver observer = coordinator.observer();
+        return observer.stores(state).stream()
+                .filter(store -> store.id() != exceptStoreId && observer.mayBeUp(store))
+                .filter(store -> store.writable() && !store.decommissioning())
+                .count();
+    }
+
+    private static Change withLifecycle(
+            ClusterState state, StoreRecord store, StoreLifecycle lifecycle) {
+        StoreRecord updated = store.withLifecycle(lifecycle);
+        return new Change(state.withStore(updated), List.of(MetadataCodec.store(updated)));
+    }
+
+    private static StoreRecord requireStore(ClusterState state, long id) {
+        StoreRecord store = state.stores().get(id);
+        if (store == null) {
+            throw new PlacementDriverException.NotFound(
+                    "no store %s is registered".formatted(Long.toUnsignedString(id)));
+        }
+        return store;
+    }
+
+    private void changeConfig(Function<ClusterState, ClusterConfig> decision) {
+        change(state -> {
+            ClusterConfig config = decision.apply(state);
+            return new Change(state.withConfig(config), List.of(MetadataCodec.config(config)));
+        });
+    }
+
+    private void change(Function<ClusterState, Change> decision) {
+        metadata.change(decision);
+        coordinator.requestRound();
+    }
+}

@@ -1,0 +1,104 @@
+package io.flaredb.pd.execution;
+
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.metadata.MetadataStore.Change;
+import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.pd.schedule.Schedulers;
+import io.flaredb.pd.schedule.Step;
+import io.flaredb.proto.pd.ClusterConfig;
+import io.flaredb.proto.pd.ScheduledStep;
+import io.flaredb.proto.pd.StoreLifecycle;
+import io.flaredb.storage.RawEntry;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Computes the metadata change of one run of the schedulers. */
+final class SchedulingRound {
+    private static final Logger log = LoggerFactory.getLogger(SchedulingRound.class);
+
+    private final List<RawEntry> records = new ArrayList<>();
+    private ClusterState state;
+
+    private SchedulingRound(ClusterState state) {
+        this.state = state;
+    }
+
+    static Change decide(ClusterState state, ClusterObserver observer, long nowMillis) {
+        SchedulingRound round = new SchedulingRound(state);
+        round.startSteps(Schedulers.plan(observer.cluster(state)), nowMillis);
+        round.updateLifecycles();
+        round.endSurplusRemoval();
+        return new Change(round.state, round.records);
+    }
+
+    private void startSteps(List<Step> planned, long nowMillis) {
+        NavigableMap<Long, ScheduledStep> steps = new TreeMap<>(state.steps());
+        for (Step step : planned) {
+            ScheduledStep stored = StepMapper.toProto(step, nowMillis);
+            if (steps.putIfAbsent(step.regionId(), stored) == null) {
+                log.info("{}: started", describe(stored));
+                records.add(MetadataCodec.step(stored));
+            }
+        }
+        state = state.withSteps(steps);
+    }
+
+    private void updateLifecycles() {
+        for (StoreRecord store : state.stores().values()) {
+            if (store.isActive()) {
+                continue;
+            }
+            StoreRecord updated = store.withLifecycle(drainingLifecycle(state, store));
+            if (!updated.equals(store)) {
+                state = state.withStore(updated);
+                records.add(MetadataCodec.store(updated));
+            }
+        }
+    }
+
+    /** Returns the lifecycle of a store that an operator has decommissioned. */
+    static StoreLifecycle drainingLifecycle(ClusterState state, StoreRecord store) {
+        boolean isNeeded =
+                state.regionsOn(store.id()).findAny().isPresent()
+                        || state.steps().values().stream()
+                                .anyMatch(step -> step.getTargetStoreId() == store.id());
+        return isNeeded
+                ? StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONING
+                : StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED;
+    }
+
+    private void endSurplusRemoval() {
+        ClusterConfig config = state.config();
+        if (config.getRemovingSurplus()
+                && state.steps().isEmpty()
+                && state.regions().values().stream()
+                        .allMatch(route ->
+                                route.getRegion().getPeersCount() <= config.getReplicas())) {
+            state = state.withConfig(config.toBuilder().clearRemovingSurplus().build());
+            records.add(MetadataCodec.config(state.config()));
+        }
+    }
+
+    /** Describes a step for the log. */
+    static String describe(ScheduledStep step) {
+        String source = "store " + Long.toUnsignedString(step.getSourceStoreId());
+        String target = "store " + Long.toUnsignedString(step.getTargetStoreId());
+        String action =
+                switch (step.getKind()) {
+                    case STEP_KIND_ADD_REPLICA -> "add a replica on " + target;
+                    case STEP_KIND_MOVE_REPLICA ->
+                            "move the replica from " + source + " to " + target;
+                    case STEP_KIND_REMOVE_REPLICA -> "remove the replica on " + source;
+                    case STEP_KIND_TRANSFER_LEADER ->
+                            "transfer leadership from " + source + " to " + target;
+                    case STEP_KIND_UNSPECIFIED, UNRECOGNIZED -> "unknown step";
+                };
+        return "region %s: %s (%s)"
+                .formatted(Long.toUnsignedString(step.getRegionId()), action, step.getScheduler());
+    }
+}

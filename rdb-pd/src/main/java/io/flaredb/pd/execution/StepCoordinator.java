@@ -1,0 +1,191 @@
+package io.flaredb.pd.execution;
+
+import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.metadata.MetadataStore;
+import io.flaredb.pd.metadata.MetadataStore.Change;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.RegionEpoch;
+import io.flaredb.proto.pd.RegionHeartbeatRequest;
+import io.flaredb.proto.pd.RegionHeartbeatResponse;
+import io.flaredb.proto.pd.ReplacePeer;
+import io.flaredb.proto.pd.ScheduledStep;
+import io.flaredb.rpc.TimeSource;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.LongSupplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs the schedulers and executes their steps during one term of the placement driver.
+ *
+ * <p>Region heartbeats drive all work, so a leader that receives none decides nothing. A step is
+ * committed to the metadata before the region's leader receives it. Thread-safe.
+ */
+public final class StepCoordinator {
+    private static final Logger log = LoggerFactory.getLogger(StepCoordinator.class);
+
+    private static final Duration ROUND_INTERVAL = Duration.ofSeconds(1);
+
+    /** The instructions that a region's leader has received at one epoch, and their last error. */
+    private record Attempts(RegionEpoch epoch, int count, String lastError) {}
+
+    private final MetadataStore metadata;
+    private final TimeSource clock;
+    private final LongSupplier newPeerIds;
+    private final StoreStability stability;
+    private final ClusterObserver observer;
+    private final Map<Long, Attempts> attempts = new ConcurrentHashMap<>(); // by region ID
+    private final Map<Long, Long> leaderStores = new HashMap<>(); // by region ID; guarded by this
+    private long lastRoundNanos; // guarded by this
+    private volatile boolean roundRequested = true;
+
+    /**
+     * Creates the coordinator of a term.
+     *
+     * @param newPeerIds allocates an unused peer ID; may block
+     */
+    public StepCoordinator(
+            MetadataStore metadata,
+            HeartbeatView heartbeats,
+            LongSupplier newPeerIds,
+            TimeSource clock) {
+        this.metadata = metadata;
+        this.clock = clock;
+        this.newPeerIds = newPeerIds;
+        this.stability = new StoreStability(clock::nanoTime);
+        this.observer = new ClusterObserver(heartbeats, stability, clock::nanoTime);
+    }
+
+    public StoreStability stability() {
+        return stability;
+    }
+
+    ClusterObserver observer() {
+        return observer;
+    }
+
+    /** Makes the schedulers run at the next region heartbeat. Does not block. */
+    public void requestRound() {
+        roundRequested = true;
+    }
+
+    /** Returns the last error that a region's leader reported for its step, or an empty string. */
+    String lastError(long regionId) {
+        Attempts known = attempts.get(regionId);
+        return known == null ? "" : known.lastError();
+    }
+
+    /**
+     * Advances a region's step, runs the schedulers if they are due, and returns the instruction
+     * for the region's leader. Blocks until any change is committed.
+     *
+     * @param heartbeat must match the stored route of its region
+     */
+    public synchronized RegionHeartbeatResponse onHeartbeat(RegionHeartbeatRequest heartbeat) {
+        long leader = heartbeat.getLeader().getStoreId();
+        Long previous = leaderStores.put(heartbeat.getRegion().getId(), leader);
+        if (previous != null && previous != leader) {
+            stability.lostLeadership(previous);
+        }
+        RegionHeartbeatResponse response = advance(heartbeat);
+        if (!roundRequested && clock.nanoTime() - lastRoundNanos < ROUND_INTERVAL.toNanos()) {
+            return response;
+        }
+        roundRequested = false;
+        lastRoundNanos = clock.nanoTime();
+        boolean hadStep = metadata.current().steps().containsKey(heartbeat.getRegion().getId());
+        metadata.change(
+                state -> SchedulingRound.decide(state, observer, clock.currentTimeMillis()));
+        return hadStep ? response : advance(heartbeat.toBuilder().clearStepError().build());
+    }
+
+    private RegionHeartbeatResponse advance(RegionHeartbeatRequest heartbeat) {
+        long regionId = heartbeat.getRegion().getId();
+        ScheduledStep step = metadata.current().steps().get(regionId);
+        if (step == null) {
+            return RegionHeartbeatResponse.getDefaultInstance();
+        }
+        Attempts made = recordOutcome(heartbeat);
+        StepAction action =
+                StepMapper.isKnown(step)
+                        ? new StepEvaluator(observer, metadata.current(), heartbeat, made.count())
+                                .evaluate(StepMapper.fromProto(step))
+                        : new StepAction.Abandon("this version cannot execute it");
+        RegionHeartbeatResponse.Builder response = RegionHeartbeatResponse.newBuilder();
+        switch (action) {
+            case StepAction.Wait _ -> {}
+            case StepAction.Finish _ -> {
+                end(step, "finished");
+                requestRound();
+            }
+            case StepAction.Abandon(String reason) -> abandon(step, reason, made.lastError());
+            case StepAction.ChangePeers change ->
+                    response.setReplace(instruction(change, made.epoch()));
+            case StepAction.Transfer(Peer to) -> response.setTransferLeaderTo(to);
+        }
+        if (response.hasReplace() || response.hasTransferLeaderTo()) {
+            attempts.put(regionId, new Attempts(made.epoch(), made.count() + 1, made.lastError()));
+        }
+        return response.build();
+    }
+
+    /** Records the reported error. A new epoch means progress, and resets the count. */
+    private Attempts recordOutcome(RegionHeartbeatRequest heartbeat) {
+        RegionEpoch epoch = heartbeat.getRegion().getEpoch();
+        String error = heartbeat.getStepError().replaceAll("\\p{Cntrl}", " ");
+        return attempts.merge(
+                heartbeat.getRegion().getId(),
+                new Attempts(epoch, 0, error),
+                (known, fresh) ->
+                        known.epoch().equals(epoch)
+                                ? new Attempts(
+                                        epoch,
+                                        known.count(),
+                                        error.isEmpty() ? known.lastError() : error)
+                                : fresh);
+    }
+
+    /** Each attempt gets a new peer ID, because the previous attempt's peer may be destroyed. */
+    private ReplacePeer instruction(StepAction.ChangePeers change, RegionEpoch epoch) {
+        ReplacePeer.Builder instruction =
+                ReplacePeer.newBuilder()
+                        .setEpoch(epoch)
+                        .setReplicas(metadata.current().config().getReplicas());
+        if (change.addOn() != 0) {
+            instruction.setAdd(
+                    Peer.newBuilder().setId(newPeerIds.getAsLong()).setStoreId(change.addOn()));
+        }
+        if (change.remove() != null) {
+            instruction.setRemove(change.remove());
+        }
+        return instruction.build();
+    }
+
+    private void abandon(ScheduledStep step, String reason, String lastError) {
+        if (lastError.isEmpty()) {
+            end(step, "abandoned because " + reason);
+            return;
+        }
+        if (step.getTargetStoreId() != 0) {
+            stability.failed(step.getTargetStoreId());
+        }
+        end(step, "abandoned because " + reason + "; last error: " + lastError);
+    }
+
+    private void end(ScheduledStep step, String outcome) {
+        long regionId = step.getRegionId();
+        metadata.change(state -> {
+            NavigableMap<Long, ScheduledStep> steps = new TreeMap<>(state.steps());
+            steps.remove(regionId);
+            return new Change(state.withSteps(steps), List.of(MetadataCodec.endedStep(regionId)));
+        });
+        attempts.remove(regionId);
+        log.info("{}: {}", SchedulingRound.describe(step), outcome);
+    }
+}

@@ -1,0 +1,81 @@
+package io.flaredb.server.heartbeat;
+
+import io.flaredb.proto.pd.RegionHeartbeatRequest;
+import io.flaredb.proto.pd.RegionHeartbeatResponse;
+import io.flaredb.server.region.ConfChangeCoordinator;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Executes the scheduler steps that arrive in responses to region heartbeats, and reports their
+ * outcome in the following heartbeats. Each step runs on its own virtual thread. Thread-safe.
+ */
+final class StepRunner {
+    private static final Logger log = LoggerFactory.getLogger(StepRunner.class);
+
+    /** The placement driver rejects a longer error. */
+    private static final int MAX_ERROR_LENGTH = 512;
+
+    private final ConfChangeCoordinator confChanges;
+    private final Runnable triggerHeartbeat;
+    private final Set<Long> running = ConcurrentHashMap.newKeySet(); // region IDs
+    private final Map<Long, String> unreportedErrors = new ConcurrentHashMap<>(); // by region ID
+
+    StepRunner(ConfChangeCoordinator confChanges, Runnable triggerHeartbeat) {
+        this.confChanges = confChanges;
+        this.triggerHeartbeat = triggerHeartbeat;
+    }
+
+    /**
+     * Starts a region's heartbeat with the state of its step. The caller must read the descriptor
+     * afterwards, so that the heartbeat includes the result of a step that has ended.
+     */
+    RegionHeartbeatRequest.Builder newHeartbeat(RegionPeer region) {
+        long regionId = region.id().value();
+        RegionHeartbeatRequest.Builder heartbeat =
+                RegionHeartbeatRequest.newBuilder().setStepRunning(running.contains(regionId));
+        String error = unreportedErrors.remove(regionId);
+        return error == null ? heartbeat : heartbeat.setStepError(error);
+    }
+
+    /** Starts the instruction in a response, if there is one. */
+    void start(RegionPeer region, RegionHeartbeatResponse response) {
+        if ((response.hasReplace() || response.hasTransferLeaderTo())
+                && running.add(region.id().value())) {
+            Thread.ofVirtual().name("scheduler-step").start(() -> run(region, response));
+        }
+    }
+
+    private void run(RegionPeer region, RegionHeartbeatResponse response) {
+        long regionId = region.id().value();
+        try {
+            if (response.hasReplace()) {
+                confChanges.replace(region, response.getReplace());
+            } else {
+                confChanges.transferLeader(region, response.getTransferLeaderTo().getStoreId());
+            }
+        } catch (RegionException e) {
+            log.debug(
+                    "region {}: step skipped because the leader is busy or has changed",
+                    region.id(),
+                    e);
+        } catch (RuntimeException e) {
+            String error = String.valueOf(e.getMessage());
+            log.info("region {}: scheduler step failed: {}", region.id(), error);
+            unreportedErrors.put(
+                    regionId, error.substring(0, Math.min(error.length(), MAX_ERROR_LENGTH)));
+        } finally {
+            running.remove(regionId);
+        }
+        // Only after progress, because a failed step would otherwise be retried without a delay.
+        if (response.getReplace().hasEpoch()
+                && !response.getReplace().getEpoch().equals(region.descriptor().getEpoch())) {
+            triggerHeartbeat.run();
+        }
+    }
+}
