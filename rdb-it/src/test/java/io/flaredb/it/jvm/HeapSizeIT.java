@@ -28,7 +28,7 @@ class HeapSizeIT {
     @TempDir private Path directory;
 
     @ParameterizedTest
-    @CsvSource({"server, 4g", "dev, 64g"})
+    @CsvSource({"server, 4g", "node, 4g", "dev, 64g"})
     void initialAndMinimumHeapAre384MiBIfMemorySuffices(String command, String memory)
             throws IOException {
         String flags = flagsOf(command, memory, Map.of());

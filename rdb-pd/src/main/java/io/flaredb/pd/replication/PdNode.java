@@ -34,6 +34,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -372,7 +373,7 @@ public final class PdNode implements AutoCloseable {
         try {
             for (RaftGroup<?> group = group(); group != null; group = group()) {
                 long remainingNanos = deadlineNanos - System.nanoTime();
-                if (remainingNanos <= 0) {
+                if (remainingNanos <= 0 || Thread.currentThread().isInterrupted()) {
                     return false;
                 }
                 try {
@@ -382,7 +383,7 @@ public final class PdNode implements AutoCloseable {
                                     TimeUnit.NANOSECONDS);
                     return true;
                 } catch (ExecutionException | TimeoutException e) { // no leader yet, or a new one
-                    Thread.sleep(options.electionTimeout().dividedBy(10));
+                    LockSupport.parkNanos(options.electionTimeout().toNanos() / 10);
                 }
             }
             return true;
