@@ -257,6 +257,11 @@ public final class PdLocator {
         return result;
     }
 
+    private static Throwable unwrap(Throwable error) {
+        Throwable cause = error.getCause();
+        return error instanceof CompletionException && cause != null ? cause : error;
+    }
+
     private static void after(long nanos, Runnable action) {
         CompletableFuture.delayedExecutor(nanos, TimeUnit.NANOSECONDS, Runnable::run)
                 .execute(action);
@@ -292,11 +297,7 @@ public final class PdLocator {
                             if (error == null) {
                                 responses.add(address, info);
                             } else {
-                                responses.add(
-                                        address,
-                                        error instanceof CompletionException
-                                                ? error.getCause()
-                                                : error);
+                                responses.add(address, unwrap(error));
                             }
                         }
                         evaluate(false);
