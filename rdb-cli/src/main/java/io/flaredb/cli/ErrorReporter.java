@@ -12,6 +12,7 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.rpc.CannotListenException;
 import io.flaredb.rpc.address.AdvertisedAddressException;
 import io.flaredb.server.placement.PdException;
@@ -73,6 +74,7 @@ final class ErrorReporter {
             case Encoding.NotUtf8Exception e -> report(ExitCode.FAILED, message(e));
             case CannotListenException e -> report(ExitCode.FAILED, message(e));
             case AdvertisedAddressException e -> report(ExitCode.FAILED, message(e));
+            case PlacementDriverException e -> report(ExitCode.FAILED, message(e));
             case StorageException e -> report(ExitCode.FAILED, message(e));
             case PdException e ->
                     report(e.isRetryable() ? ExitCode.UNAVAILABLE : ExitCode.FAILED, message(e));

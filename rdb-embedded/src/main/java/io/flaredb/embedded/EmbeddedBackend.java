@@ -5,6 +5,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.concurrent.Futures;
@@ -69,6 +70,35 @@ final class EmbeddedBackend implements Backend {
     @Override
     public CompletableFuture<Long> clusterId(Deadline deadline) {
         return queryPd(deadline, driver::clusterId);
+    }
+
+    @Override
+    public CompletableFuture<List<PdMemberInfo>> pdMembers(Deadline deadline) {
+        return queryPd(
+                deadline,
+                () ->
+                        List.of(
+                                new PdMemberInfo(
+                                        pd.memberId(),
+                                        pd.addresses().addressOf(pd.memberId()),
+                                        true,
+                                        PdMemberInfo.State.UP,
+                                        "")));
+    }
+
+    @Override
+    public CompletableFuture<Long> addPdMember(String address, Deadline deadline) {
+        return requiresCluster();
+    }
+
+    @Override
+    public CompletableFuture<Void> removePdMember(long memberId, Deadline deadline) {
+        return requiresCluster();
+    }
+
+    @Override
+    public CompletableFuture<Void> transferPdLeader(long memberId, Deadline deadline) {
+        return requiresCluster();
     }
 
     @Override

@@ -74,6 +74,7 @@ record InProcessPdClient(PlacementDriver driver) implements PdClient {
                         PlacementDriverException.WrongCluster _,
                         PlacementDriverException.StoreInUse _,
                         PlacementDriverException.NotEnoughStores _,
+                        PlacementDriverException.MembershipRejected _,
                         PlacementDriverException.BootstrapMismatch _,
                         PlacementDriverException.NotFound _ ->
                         PdException.rejected(message, e);

@@ -82,6 +82,15 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         }
     }
 
+    /** A member cannot be added, removed or made the leader. The voters have not changed. */
+    public static final class MembershipRejected extends PlacementDriverException {
+        private static final long serialVersionUID = 1L;
+
+        public MembershipRejected(String message) {
+            super(message, null);
+        }
+    }
+
     /** This server is not the leader of the placement driver. The request had no effect. */
     public static final class NotLeader extends PlacementDriverException {
         private static final long serialVersionUID = 1L;

@@ -5,7 +5,9 @@ import io.flaredb.cli.logging.LogLevel;
 import io.flaredb.cli.logging.Logging;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.proto.connect.PdLocator;
 import io.flaredb.rpc.ConnectionLimits;
+import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.poll.BusyPoll;
 import java.util.ArrayList;
@@ -142,6 +144,19 @@ public abstract class DaemonCommand implements Callable<Integer> {
         ConnectionLimits limits = budget.limits(maxConnections);
         budget.warning(limits).ifPresent(LOG::warn);
         return ServerEnvironment.DEFAULT.withConnectionLimits(limits);
+    }
+
+    /** Parses the value of {@code --join}. */
+    protected final List<HostAndPort> parseJoinList(String join) {
+        try {
+            return PdLocator.split(join).stream()
+                    .map(HostAndPort::parseReachable)
+                    .distinct()
+                    .toList();
+        } catch (IllegalArgumentException e) {
+            throw new ParameterException(
+                    spec.commandLine(), "invalid value for --join: " + e.getMessage(), e);
+        }
     }
 
     private LogLevel logLevel(CliEnvironment environment) {

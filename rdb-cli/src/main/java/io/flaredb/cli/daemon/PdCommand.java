@@ -1,5 +1,6 @@
 package io.flaredb.cli.daemon;
 
+import io.flaredb.cli.admin.PdMemberCommand;
 import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
@@ -8,9 +9,12 @@ import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.ServerAddress;
 import java.nio.file.Path;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.MissingParameterException;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
@@ -19,34 +23,53 @@ import picocli.CommandLine.Option;
         name = "pd",
         description =
                 "Run the placement driver (PD), which tracks stores and regions and allocates"
-                        + " timestamps.")
+                        + " timestamps, or manage its members.",
+        commandListHeading = "%nCommands:%n",
+        subcommands = {PdMemberCommand.class, PdMemberCommand.TransferPdLeader.class})
 public final class PdCommand extends DaemonCommand {
     private static final Logger LOG = LoggerFactory.getLogger(PdCommand.class);
 
+    // picocli would also demand a required option for the subcommands.
     @Option(
             names = "--data-dir",
-            required = true,
             paramLabel = "DIR",
-            description = "Data directory; created if it does not exist.")
-    private Path dataDir;
+            description = "Data directory; created if it does not exist. Required to run PD.")
+    private @Nullable Path dataDir;
 
     @Mixin private AddressOptions addressOptions;
+
+    @Option(
+            names = "--join",
+            paramLabel = "HOST:PORT,...",
+            description =
+                    "Addresses of existing members. With an empty data directory, wait for 'flaredb pd member add' instead of creating a cluster.")
+    private @Nullable String join;
 
     @Mixin private StoreDownTimeOption storeDownTime;
 
     @Override
     protected ExitCode serve(CliEnvironment environment) {
+        Path directory = dataDir;
+        if (directory == null) {
+            throw new MissingParameterException(
+                    spec.commandLine(),
+                    spec.findOption("--data-dir"),
+                    "Missing required option: '--data-dir=DIR'");
+        }
         ServerAddress address = addressOptions.address(PdOption.DEFAULT);
+        List<HostAndPort> joinList = join == null ? List.of() : parseJoinList(join);
         Daemon daemon = new Daemon();
-        return daemon.run(environment, () -> start(address, daemon));
+        return daemon.run(environment, () -> start(address, directory, joinList, daemon));
     }
 
-    private Daemon.Servers start(ServerAddress address, Daemon daemon) {
+    private Daemon.Servers start(
+            ServerAddress address, Path directory, List<HostAndPort> joinList, Daemon daemon) {
         warnIfHostNameIsLoopback(address.listen());
         PlacementDriverServer pd =
                 PlacementDriverServer.start(
                         address,
-                        dataDir,
+                        directory,
+                        joinList,
                         storeDownTime
                                 .applyTo(PdOptions.defaults())
                                 .withEnvironment(serverEnvironment(DescriptorBudget.Servers.PD)),
@@ -54,10 +77,11 @@ public final class PdCommand extends DaemonCommand {
         return new Daemon.Servers(
                 "flaredb pd ready: "
                         + AddressOptions.describe(pd.addresses())
-                        + " cluster "
-                        + Long.toUnsignedString(pd.clusterId())
+                        + (pd.clusterId() == 0
+                                ? " waiting for 'flaredb pd member add " + pd.address() + "'"
+                                : " cluster " + Long.toUnsignedString(pd.clusterId()))
                         + " data "
-                        + dataDir,
+                        + directory,
                 pd::close);
     }
 

@@ -13,7 +13,6 @@ import io.flaredb.cli.daemon.StoreDownTimeOption;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.pd.PdOptions;
-import io.flaredb.proto.connect.PdLocator;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
@@ -24,7 +23,6 @@ import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
 
 /** Implements {@code flaredb node}, which runs a store and, if needed, a PD member. */
 @Command(
@@ -69,21 +67,9 @@ public final class NodeCommand extends DaemonCommand {
     @Override
     protected ExitCode serve(CliEnvironment environment) {
         ServerAddress address = addressOptions.address(PdOption.DEFAULT);
-        List<HostAndPort> joinList = joinList();
+        List<HostAndPort> joinList = parseJoinList(join);
         Daemon daemon = new Daemon();
         return daemon.run(environment, () -> start(address, joinList, daemon));
-    }
-
-    private List<HostAndPort> joinList() {
-        try {
-            return PdLocator.split(join).stream()
-                    .map(HostAndPort::parseReachable)
-                    .distinct()
-                    .toList();
-        } catch (IllegalArgumentException e) {
-            throw new ParameterException(
-                    spec.commandLine(), "invalid value for --join: " + e.getMessage(), e);
-        }
     }
 
     private Daemon.Servers start(ServerAddress address, List<HostAndPort> joinList, Daemon daemon) {

@@ -3,13 +3,10 @@ package io.flaredb.cli.node;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.init.ClusterInitService;
+import io.flaredb.pd.membership.JoinListCheck;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.server.PdServices;
-import io.flaredb.proto.pd.GetClusterInfoRequest;
-import io.flaredb.proto.pd.GetClusterInfoResponse;
-import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.rpc.HostAndPort;
-import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
@@ -17,7 +14,6 @@ import io.flaredb.server.placement.PdException;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.ChannelCredentials;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.function.Consumer;
@@ -28,7 +24,6 @@ import org.slf4j.LoggerFactory;
 final class NodeServer implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(NodeServer.class);
 
-    private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(3);
     private static final Duration CATCH_UP_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration STOP_GRACE = Duration.ofSeconds(5);
 
@@ -59,7 +54,7 @@ final class NodeServer implements AutoCloseable {
                 };
         pd = PdNode.open(directory.pd(), pdOptions, fail);
         try {
-            pdServices = new PdServices(pd);
+            pdServices = new PdServices(pd, join, pd::discardMember);
             store =
                     StoreServer.listen(
                             directory.store(),
@@ -132,42 +127,11 @@ final class NodeServer implements AutoCloseable {
         }
     }
 
-    /**
-     * Rejects the directory if most of the other nodes belong to another cluster and none to this
-     * one. A single misconfigured node must not prevent the others from restarting.
-     */
     private void checkJoinListLeadsToOwnCluster() {
-        long own = clusterId();
-        if (own == 0) {
-            return;
-        }
-        List<OneShotCall<GetClusterInfoResponse>> calls =
-                join.stream()
-                        .filter(address -> !address.equals(store.address()))
-                        .map(address ->
-                                OneShotCall.start(
-                                        address,
-                                        credentials,
-                                        PlacementDriverGrpc.getGetClusterInfoMethod(),
-                                        GetClusterInfoRequest.getDefaultInstance(),
-                                        PROBE_TIMEOUT))
-                        .toList();
-        List<String> foreign = new ArrayList<>();
-        for (OneShotCall<GetClusterInfoResponse> call : calls) {
-            GetClusterInfoResponse info = call.await();
-            long cluster = info == null ? 0 : info.getClusterId();
-            if (cluster == own) {
-                return;
-            }
-            if (cluster != 0) {
-                foreign.add(
-                        call.address() + " belongs to cluster " + Long.toUnsignedString(cluster));
-            }
-        }
-        if (foreign.size() > calls.size() / 2) {
-            throw directory.unusable(
-                    "belongs to cluster %s, but %s; correct --join or --data-dir"
-                            .formatted(Long.toUnsignedString(own), String.join(" and ", foreign)));
+        String mismatch =
+                JoinListCheck.findMismatch(clusterId(), store.address(), join, credentials);
+        if (mismatch != null) {
+            throw directory.unusable(mismatch);
         }
     }
 

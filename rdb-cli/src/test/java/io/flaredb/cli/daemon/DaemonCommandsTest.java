@@ -12,6 +12,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -79,6 +80,55 @@ class DaemonCommandsTest {
                         .containsPattern("ready: localhost:(\\d+) listen 0.0.0.0:\\1 store 1 ");
                 assertThat(CliRun.words("raw put k v --pd", address).exitCode()).isZero();
             }
+        }
+    }
+
+    @Test
+    void pdMembersAreAddedListedAndRemoved() throws Exception {
+        try (InProcessDaemon first = pd("first");
+                InProcessDaemon second =
+                        InProcessDaemon.start(
+                                "pd",
+                                "--addr=127.0.0.1:0",
+                                "--data-dir",
+                                path("second"),
+                                "--join",
+                                first.ready("ready:"))) {
+            String a = first.ready("ready:");
+            String b = second.ready("ready:");
+            String both = a + "," + b;
+            assertThat(second.out()).contains("waiting for 'flaredb pd member add " + b + "'");
+
+            assertThat(CliRun.words("pd member add", b, "--endpoints", a).out())
+                    .isEqualTo("added member 2\n");
+            assertThat(CliRun.words("pd transfer-leader 2 --endpoints", a).exitCode()).isZero();
+            assertThat(CliRun.words("pd member list --endpoints", a).out())
+                    .containsPattern("1 +" + a + " +follower +up")
+                    .containsPattern("2 +" + b + " +leader +up");
+            assertThat(CliRun.words("pd member remove 3 --endpoints", a).err())
+                    .contains("PD member 3 does not exist");
+            assertThat(CliRun.words("pd member remove 2 --endpoints", both).exitCode()).isZero();
+
+            await().atMost(Duration.ofSeconds(30))
+                    .until(() ->
+                            second.err().contains("PD member 2 has been removed from cluster"));
+            assertThat(CliRun.words("pd member list --output json --endpoints", a).out())
+                    .contains(a)
+                    .doesNotContain(b);
+        }
+        try (InProcessDaemon other = pd("other")) {
+            assertThat(
+                            CliRun.flaredb(
+                                            "pd",
+                                            "--addr",
+                                            ANY,
+                                            "--data-dir",
+                                            path("first"),
+                                            "--join",
+                                            other.ready("ready:"))
+                                    .err())
+                    .startsWith("flaredb: the data directory belongs to cluster")
+                    .contains("correct --join or --data-dir");
         }
     }
 

@@ -14,6 +14,18 @@ public interface AsyncCluster {
     /** See {@link Cluster#health}. */
     CompletableFuture<ClusterHealth> health();
 
+    /** See {@link Cluster#pdMembers}. */
+    CompletableFuture<List<PdMemberInfo>> pdMembers();
+
+    /** See {@link Cluster#addPdMember}. */
+    CompletableFuture<Long> addPdMember(String address);
+
+    /** See {@link Cluster#removePdMember}. */
+    CompletableFuture<Void> removePdMember(long memberId);
+
+    /** See {@link Cluster#transferPdLeader}. */
+    CompletableFuture<Void> transferPdLeader(long memberId);
+
     /** See {@link Cluster#stores}. */
     CompletableFuture<List<StoreInfo>> stores();
 

@@ -35,6 +35,46 @@ public interface Cluster {
      */
     ClusterHealth health();
 
+    /**
+     * Returns the members of the placement driver (PD), ordered by ID. An embedded store has one.
+     *
+     * @throws io.flaredb.client.UnavailableException if PD has no leader
+     */
+    List<PdMemberInfo> pdMembers();
+
+    /**
+     * Makes a running {@code flaredb pd --join} or {@code flaredb node} process a PD member, and
+     * waits until it votes. Adding a member again has no effect.
+     *
+     * @param address the advertised "host:port" of the process
+     * @return the member ID
+     * @throws InvalidRequestException if the address is malformed
+     * @throws RequestRejectedException if the process does not respond, belongs to another cluster
+     *     or has the data of a removed member; if the address belongs to a member that has lost its
+     *     data; or if PD has 7 members
+     * @throws OutcomeUnknownException if the member may have been added; it is safe to retry
+     */
+    long addPdMember(String address);
+
+    /**
+     * Removes a PD member, which may be the leader. Removing it again has no effect. A cluster of
+     * nodes then promotes a node if it has fewer members than configured.
+     *
+     * @throws InvalidRequestException if the member never existed
+     * @throws RequestRejectedException if no majority of the remaining members is up
+     * @throws OutcomeUnknownException if the member may have been removed; it is safe to retry
+     */
+    void removePdMember(long memberId);
+
+    /**
+     * Makes a member the leader of PD, and waits until it has been elected.
+     *
+     * @throws InvalidRequestException if the member does not exist
+     * @throws RequestRejectedException if the member is not up
+     * @throws OutcomeUnknownException if the leadership may have moved; it is safe to retry
+     */
+    void transferPdLeader(long memberId);
+
     /** Returns all stores, ordered by ID. */
     List<StoreInfo> stores();
 

@@ -6,6 +6,7 @@ import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
@@ -24,6 +25,26 @@ public final class BlockingClusterClient implements Cluster {
     @Override
     public long clusterId() {
         return FutureWaiter.read(direct.clusterId());
+    }
+
+    @Override
+    public List<PdMemberInfo> pdMembers() {
+        return FutureWaiter.read(direct.pdMembers());
+    }
+
+    @Override
+    public long addPdMember(String address) {
+        return FutureWaiter.change(direct.addPdMember(address));
+    }
+
+    @Override
+    public void removePdMember(long memberId) {
+        FutureWaiter.change(direct.removePdMember(memberId));
+    }
+
+    @Override
+    public void transferPdLeader(long memberId) {
+        FutureWaiter.change(direct.transferPdLeader(memberId));
     }
 
     @Override

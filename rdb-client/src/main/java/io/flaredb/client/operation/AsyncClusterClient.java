@@ -5,6 +5,7 @@ import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
@@ -29,6 +30,27 @@ public final class AsyncClusterClient implements AsyncCluster {
     @Override
     public CompletableFuture<Long> clusterId() {
         return runner.start(backend::clusterId);
+    }
+
+    @Override
+    public CompletableFuture<List<PdMemberInfo>> pdMembers() {
+        return runner.start(backend::pdMembers);
+    }
+
+    @Override
+    public CompletableFuture<Long> addPdMember(String address) {
+        Objects.requireNonNull(address, "address");
+        return runner.start(deadline -> backend.addPdMember(address, deadline));
+    }
+
+    @Override
+    public CompletableFuture<Void> removePdMember(long memberId) {
+        return runner.start(deadline -> backend.removePdMember(memberId, deadline));
+    }
+
+    @Override
+    public CompletableFuture<Void> transferPdLeader(long memberId) {
+        return runner.start(deadline -> backend.transferPdLeader(memberId, deadline));
     }
 
     @Override

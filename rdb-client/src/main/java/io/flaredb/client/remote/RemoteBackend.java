@@ -4,9 +4,11 @@ import com.google.common.net.HostAndPort;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.pd.PdMemberAdmin;
 import io.flaredb.client.pd.PlacementClient;
 import io.flaredb.client.pd.SchedulingClient;
 import io.flaredb.client.pd.TimestampStream;
@@ -103,6 +105,26 @@ public final class RemoteBackend implements Backend {
     @Override
     public CompletableFuture<Long> clusterId(Deadline deadline) {
         return placement.clusterId(deadline);
+    }
+
+    @Override
+    public CompletableFuture<List<PdMemberInfo>> pdMembers(Deadline deadline) {
+        return new PdMemberAdmin(placement).list(deadline);
+    }
+
+    @Override
+    public CompletableFuture<Long> addPdMember(String address, Deadline deadline) {
+        return new PdMemberAdmin(placement).add(address, deadline);
+    }
+
+    @Override
+    public CompletableFuture<Void> removePdMember(long memberId, Deadline deadline) {
+        return new PdMemberAdmin(placement).remove(memberId, deadline);
+    }
+
+    @Override
+    public CompletableFuture<Void> transferPdLeader(long memberId, Deadline deadline) {
+        return new PdMemberAdmin(placement).transferLeader(memberId, deadline);
     }
 
     @Override

@@ -4,6 +4,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.retry.Deadline;
@@ -33,6 +34,14 @@ public interface Backend extends AutoCloseable {
 
     /** Completes if the region could commit a write now. Writes nothing. */
     CompletableFuture<Void> checkWritable(RegionInfo region, Deadline deadline);
+
+    CompletableFuture<List<PdMemberInfo>> pdMembers(Deadline deadline);
+
+    CompletableFuture<Long> addPdMember(String address, Deadline deadline);
+
+    CompletableFuture<Void> removePdMember(long memberId, Deadline deadline);
+
+    CompletableFuture<Void> transferPdLeader(long memberId, Deadline deadline);
 
     CompletableFuture<List<StoreInfo>> stores(Deadline deadline);
 

@@ -7,6 +7,7 @@ import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.proto.pd.PdMember;
+import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -79,6 +80,10 @@ public final class LeaderTerm {
     /** Returns whether the period has not ended, as far as this member knows. */
     public boolean isOpen() {
         return log.isOpen();
+    }
+
+    public RaftGroup<?> group() {
+        return log.group();
     }
 
     public MetadataStore metadata() {

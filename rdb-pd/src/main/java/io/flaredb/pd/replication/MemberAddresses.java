@@ -59,6 +59,11 @@ public final class MemberAddresses implements StoreAddresses {
         return address == null ? "" : address.toString();
     }
 
+    /** Returns a member's address without any override, or an empty string if it is unknown. */
+    public String recordedAddressOf(long memberId) {
+        return stored.getOrDefault(memberId, "");
+    }
+
     /** Returns the known members in ID order. */
     public List<PdMember> members() {
         return stored.keySet().stream().map(id -> member(id, addressOf(id))).toList();
@@ -70,6 +75,10 @@ public final class MemberAddresses implements StoreAddresses {
      */
     public void override(long memberId, HostAndPort address) {
         overrides.put(memberId, address);
+    }
+
+    public void clearOverride(long memberId) {
+        overrides.remove(memberId);
     }
 
     /** Durably replaces the list of an uninitialized node. */

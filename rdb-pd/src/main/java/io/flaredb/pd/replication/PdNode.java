@@ -1,5 +1,7 @@
 package io.flaredb.pd.replication;
 
+import com.google.common.io.MoreFiles;
+import com.google.common.io.RecursiveDeleteOption;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
@@ -25,10 +27,15 @@ import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StoreIdentity;
 import io.grpc.BindableService;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -64,22 +71,25 @@ public final class PdNode implements AutoCloseable {
 
     private record Replica(RaftHost host, RaftGroup<Boolean> group, LeadershipMonitor leadership) {}
 
-    private final StorageEngine engine;
+    private final Path dataDir;
     private final PdOptions options;
     private final Consumer<Throwable> onFatal;
-    private final MemberAddresses addresses;
 
-    // The next five fields are written while holding this object's monitor.
+    // The following fields are written while holding this object's monitor.
+    private volatile StorageEngine engine;
+    private volatile MemberAddresses addresses;
     private volatile MetadataStateMachine machine;
     private volatile @Nullable String advertisedAddress; // null before start
     private volatile @Nullable Replica replica;
     private Consumer<BindableService> raftServer = _ -> {};
-    private boolean closed;
+    private volatile boolean closed;
 
     private volatile Supplier<GetClusterInfoResponse> outsideView =
             GetClusterInfoResponse::getDefaultInstance;
 
-    private PdNode(StorageEngine engine, PdOptions options, Consumer<Throwable> onFatal) {
+    private PdNode(
+            Path dataDir, StorageEngine engine, PdOptions options, Consumer<Throwable> onFatal) {
+        this.dataDir = dataDir;
         this.engine = engine;
         this.options = options;
         this.onFatal = onFatal;
@@ -101,7 +111,7 @@ public final class PdNode implements AutoCloseable {
     public static PdNode open(Path dataDir, PdOptions options, Consumer<Throwable> onFatal) {
         StorageEngine engine = StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
         try {
-            PdNode node = new PdNode(engine, options, onFatal);
+            PdNode node = new PdNode(dataDir, engine, options, onFatal);
             engine.identity().filter(stored -> stored.storeId() == 0).ifPresent(node::upgrade);
             return node;
         } catch (RuntimeException | Error e) {
@@ -196,6 +206,9 @@ public final class PdNode implements AutoCloseable {
             long clusterId, long memberId, List<RawEntry> records, List<PdMember> members) {
         if (clusterId == 0 || memberId == 0) {
             throw new IllegalArgumentException("cluster ID and member ID must not be 0");
+        }
+        if (closed) {
+            throw new IllegalStateException("this node is shutting down");
         }
         if (isInitialized()) {
             throw new IllegalStateException(
@@ -310,6 +323,67 @@ public final class PdNode implements AutoCloseable {
         raftServer.accept(host.service());
         if (isOnlyVoter) {
             leadership.awaitFirstTerm();
+        }
+    }
+
+    public PdOptions options() {
+        return options;
+    }
+
+    /** Returns the advertised "host:port", or an empty string before {@link #start}. */
+    public String advertisedAddress() {
+        return Objects.requireNonNullElse(advertisedAddress, "");
+    }
+
+    public boolean isClosed() {
+        return closed;
+    }
+
+    /** Reports as a fatal error that this member has been removed. The directory stays as it is. */
+    public void failAsRemoved() {
+        onFatal.accept(
+                new IllegalStateException(
+                        "PD member %s has been removed from cluster %s; to add this server again, delete %s and start it with --join"
+                                .formatted(
+                                        Long.toUnsignedString(memberId()),
+                                        Long.toUnsignedString(clusterId()),
+                                        dataDir)));
+    }
+
+    /**
+     * Stops a member that has been removed, and makes the node uninitialized, so that it can become
+     * a member under a new ID. The old directory is renamed to NAME.removed and replaces an earlier
+     * one. A failure is fatal.
+     */
+    public synchronized void discardMember() {
+        if (closed) {
+            return;
+        }
+        long removed = memberId();
+        Path retired = dataDir.resolveSibling(dataDir.getFileName() + ".removed");
+        stopReplica();
+        replica = null;
+        engine.close();
+        try {
+            if (Files.exists(retired, LinkOption.NOFOLLOW_LINKS)) {
+                MoreFiles.deleteRecursively(retired, RecursiveDeleteOption.ALLOW_INSECURE);
+            }
+            Files.move(dataDir, retired, StandardCopyOption.ATOMIC_MOVE);
+            StorageEngine empty =
+                    StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
+            engine = empty;
+            addresses = new MemberAddresses(empty, GROUP);
+            machine = new MetadataStateMachine(empty, GROUP, addresses);
+            LOG.info(
+                    "PD member {} has been removed from the cluster; its data is now in {}",
+                    Long.toUnsignedString(removed),
+                    retired);
+        } catch (IOException | RuntimeException e) {
+            onFatal.accept(
+                    new IllegalStateException(
+                            "PD member %s has been removed, but %s cannot be renamed: %s; empty that directory and restart"
+                                    .formatted(Long.toUnsignedString(removed), dataDir, e),
+                            e));
         }
     }
 
@@ -431,12 +505,14 @@ public final class PdNode implements AutoCloseable {
         return term == null ? CompletableFuture.failedFuture(notLeader()) : term.confirm();
     }
 
-    private @Nullable LeaderTerm currentTerm() {
+    /** Returns the term that this member leads, or null if there is none. */
+    public @Nullable LeaderTerm currentTerm() {
         Replica running = replica;
         return running == null ? null : running.leadership().current();
     }
 
-    private PlacementDriverException.NotLeader notLeader() {
+    /** Returns the exception that redirects a caller to the leader. */
+    public PlacementDriverException.NotLeader notLeader() {
         if (!isInitialized()) {
             GetClusterInfoResponse known = outsideView.get();
             return new PlacementDriverException.NotLeader(
@@ -484,11 +560,15 @@ public final class PdNode implements AutoCloseable {
             return;
         }
         closed = true;
+        stopReplica();
+        engine.close();
+    }
+
+    private void stopReplica() {
         Replica running = replica;
         if (running != null) {
             running.leadership().close();
             running.host().close(); // A leader makes a follower start an election immediately.
         }
-        engine.close();
     }
 }

@@ -1,7 +1,9 @@
 package io.flaredb.pd.server;
 
+import io.flaredb.pd.membership.MembershipManager;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.grpc.BindableService;
 import java.time.Duration;
@@ -18,14 +20,26 @@ import java.util.List;
 public final class PdServices {
     private final PdNode node;
     private final PlacementDriverService service;
+    private final MembershipManager manager;
+    private final MembershipService membership;
 
-    public PdServices(PdNode node) {
+    /**
+     * Creates the services, and starts to manage the node's membership.
+     *
+     * @param join addresses at which the cluster can be found; may be empty
+     * @param onRemoved called when the node's member has been removed; either {@link
+     *     PdNode#discardMember} or {@link PdNode#failAsRemoved}
+     */
+    public PdServices(PdNode node, List<HostAndPort> join, Runnable onRemoved) {
         this.node = node;
-        this.service = new PlacementDriverService(node);
+        this.manager = new MembershipManager(node, join, onRemoved);
+        this.membership = new MembershipService(node, manager);
+        this.service = new PlacementDriverService(node, membership);
+        manager.start();
     }
 
     public List<BindableService> all() {
-        return List.of(service);
+        return List.of(service, membership);
     }
 
     /** Makes the server's health service report a member that knows no leader. */
@@ -37,6 +51,7 @@ public final class PdServices {
 
     /** Closes the timestamp streams and waits up to {@code timeout} for queued metadata writes. */
     public void finish(Duration timeout) {
+        manager.close();
         service.finish(timeout);
     }
 }

@@ -1,6 +1,8 @@
 package io.flaredb.pd.server;
 
 import io.flaredb.pd.PdOptions;
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.membership.JoinListCheck;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
@@ -56,9 +58,27 @@ public final class PlacementDriverServer implements AutoCloseable {
     /** Starts a server whose advertised address may differ from its listen address. */
     public static PlacementDriverServer start(
             ServerAddress address, Path dataDir, PdOptions options, Consumer<Throwable> onFatal) {
+        return start(address, dataDir, List.of(), options, onFatal);
+    }
+
+    /**
+     * Starts a server that creates no cluster unless {@code join} is empty. With an empty
+     * directory, it waits until the leader adds it.
+     *
+     * @param join addresses at which the cluster can be found
+     * @param onFatal also called when the member has been removed
+     * @throws PlacementDriverException.WrongCluster if {@code join} leads to another cluster than
+     *     the directory's
+     */
+    public static PlacementDriverServer start(
+            ServerAddress address,
+            Path dataDir,
+            List<HostAndPort> join,
+            PdOptions options,
+            Consumer<Throwable> onFatal) {
         PdNode node = PdNode.open(dataDir, options, onFatal);
         try {
-            return serve(address, node, options, true);
+            return serve(address, node, join, options, join.isEmpty());
         } catch (RuntimeException | Error e) {
             node.close();
             throw e;
@@ -72,13 +92,26 @@ public final class PlacementDriverServer implements AutoCloseable {
      * @throws io.flaredb.rpc.CannotListenException if the address cannot be bound
      */
     public static PlacementDriverServer serve(HostAndPort address, PdNode node, PdOptions options) {
-        return serve(ServerAddress.of(address), node, options, false);
+        return serve(ServerAddress.of(address), node, List.of(), options, false);
     }
 
     /** Verifies a new advertised address before it creates a cluster or starts the member. */
     private static PlacementDriverServer serve(
-            ServerAddress requested, PdNode node, PdOptions options, boolean createCluster) {
-        PdServices services = new PdServices(node);
+            ServerAddress requested,
+            PdNode node,
+            List<HostAndPort> join,
+            PdOptions options,
+            boolean createCluster) {
+        String mismatch =
+                JoinListCheck.findMismatch(
+                        node.clusterId(),
+                        requested.advertised(),
+                        join,
+                        options.environment().channelCredentials());
+        if (mismatch != null) {
+            throw new PlacementDriverException.WrongCluster("the data directory " + mismatch);
+        }
+        PdServices services = new PdServices(node, join, node::failAsRemoved);
         RpcServer rpc =
                 RpcServer.start(
                         requested.listen(),
@@ -92,7 +125,7 @@ public final class PlacementDriverServer implements AutoCloseable {
             AddressVerifier verifier =
                     new AddressVerifier(options.environment().channelCredentials());
             rpc.add(verifier.service());
-            node.verifyNewAddress(verifier, address, List.of());
+            node.verifyNewAddress(verifier, address, join);
             if (createCluster && !node.isInitialized()) {
                 node.createCluster();
             }

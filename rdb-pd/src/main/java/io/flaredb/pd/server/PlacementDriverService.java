@@ -7,6 +7,8 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.replication.PdNode;
+import io.flaredb.proto.pd.AddMemberRequest;
+import io.flaredb.proto.pd.AddMemberResponse;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.AllocatePeerIdResponse;
 import io.flaredb.proto.pd.BootstrapRequest;
@@ -23,6 +25,8 @@ import io.flaredb.proto.pd.GetStoreRequest;
 import io.flaredb.proto.pd.GetStoreResponse;
 import io.flaredb.proto.pd.GetTsoRequest;
 import io.flaredb.proto.pd.GetTsoResponse;
+import io.flaredb.proto.pd.ListMembersRequest;
+import io.flaredb.proto.pd.ListMembersResponse;
 import io.flaredb.proto.pd.ListSchedulersRequest;
 import io.flaredb.proto.pd.ListSchedulersResponse;
 import io.flaredb.proto.pd.ListStoresRequest;
@@ -33,6 +37,8 @@ import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RegisterStoreResponse;
+import io.flaredb.proto.pd.RemoveMemberRequest;
+import io.flaredb.proto.pd.RemoveMemberResponse;
 import io.flaredb.proto.pd.RemoveStoreRequest;
 import io.flaredb.proto.pd.RemoveStoreResponse;
 import io.flaredb.proto.pd.ScanRegionsRequest;
@@ -44,6 +50,8 @@ import io.flaredb.proto.pd.SetSchedulerPausedResponse;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
+import io.flaredb.proto.pd.TransferPdLeaderRequest;
+import io.flaredb.proto.pd.TransferPdLeaderResponse;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
@@ -79,11 +87,13 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
 
     private final Semaphore queueBytes = new Semaphore(MAX_QUEUED_BYTES);
     private final PdNode node;
+    private final MembershipService membership;
     private final MetadataWriteExecutor writes = new MetadataWriteExecutor();
     private final Set<TsoStream> streams = ConcurrentHashMap.newKeySet();
     private volatile boolean shuttingDown;
 
-    PlacementDriverService(PdNode node) {
+    PlacementDriverService(PdNode node, MembershipService membership) {
+        this.membership = membership;
         this.node = node;
     }
 
@@ -98,6 +108,29 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     public void getClusterInfo(
             GetClusterInfoRequest request, StreamObserver<GetClusterInfoResponse> observer) {
         complete(observer, node::info);
+    }
+
+    @Override
+    public void listMembers(
+            ListMembersRequest request, StreamObserver<ListMembersResponse> observer) {
+        membership.list(request, observer);
+    }
+
+    @Override
+    public void addMember(AddMemberRequest request, StreamObserver<AddMemberResponse> observer) {
+        membership.add(request, observer);
+    }
+
+    @Override
+    public void removeMember(
+            RemoveMemberRequest request, StreamObserver<RemoveMemberResponse> observer) {
+        membership.remove(request, observer);
+    }
+
+    @Override
+    public void transferPdLeader(
+            TransferPdLeaderRequest request, StreamObserver<TransferPdLeaderResponse> observer) {
+        membership.transferLeader(request, observer);
     }
 
     @Override
@@ -424,13 +457,13 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     }
 
     /** Sets a cancel handler. Without one, responding to a cancelled call throws. */
-    private static <T> ServerCallStreamObserver<T> cancellable(StreamObserver<T> observer) {
+    static <T> ServerCallStreamObserver<T> cancellable(StreamObserver<T> observer) {
         ServerCallStreamObserver<T> call = (ServerCallStreamObserver<T>) observer;
         call.setOnCancelHandler(() -> {});
         return call;
     }
 
-    private static <T> void complete(StreamObserver<T> observer, Supplier<T> work) {
+    static <T> void complete(StreamObserver<T> observer, Supplier<T> work) {
         T response;
         try {
             response = work.get();

@@ -71,6 +71,7 @@ class CorpusReplayTest {
                         "FlareKv",
                         "FlareRegion",
                         "FlareStore",
+                        "PdMembership",
                         "PlacementDriver",
                         "Raft");
     }

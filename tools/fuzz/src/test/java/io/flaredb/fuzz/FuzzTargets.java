@@ -8,6 +8,7 @@ import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.fuzz.rpc.AddressProbeRpcTarget;
 import io.flaredb.fuzz.rpc.ClusterInitRpcTarget;
 import io.flaredb.fuzz.rpc.KvRpcTarget;
+import io.flaredb.fuzz.rpc.PdMembershipRpcTarget;
 import io.flaredb.fuzz.rpc.PdRpcTarget;
 import io.flaredb.fuzz.rpc.RaftRpcTarget;
 import io.flaredb.fuzz.rpc.RegionRpcTarget;
@@ -33,6 +34,7 @@ final class FuzzTargets {
         TARGETS.put("region-rpc", RegionRpcTarget::new);
         TARGETS.put("store-rpc", StoreAdminRpcTarget::new);
         TARGETS.put("pd-rpc", PdRpcTarget::new);
+        TARGETS.put("member-rpc", PdMembershipRpcTarget::new);
         TARGETS.put("probe-rpc", AddressProbeRpcTarget::new);
         TARGETS.put("init-rpc", ClusterInitRpcTarget::new);
         TARGETS.put("raft-rpc", RaftRpcTarget::new);
