@@ -312,6 +312,18 @@ class ClientCommandsTest {
     }
 
     @Test
+    void benchTsoReportsTheRate() {
+        JsonObject result =
+                json("bench", "tso", "--in-flight", "2", "--warm-up", "1ms", "--seconds", "1");
+        assertThat(result.get("timestamps_per_second").getAsLong()).isPositive();
+    }
+
+    @Test
+    void healthSucceedsOnAWorkingCluster() {
+        assertThat(json("health").get("health").getAsString()).isEqualTo("healthy");
+    }
+
+    @Test
     void showsTheCluster() {
         JsonObject status = json("status");
         assertThat(status.get("pd").getAsString()).isEqualTo(dev.ready("pd"));
