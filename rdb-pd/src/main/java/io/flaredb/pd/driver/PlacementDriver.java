@@ -387,12 +387,12 @@ public final class PlacementDriver implements AutoCloseable {
     }
 
     /**
-     * Checks the cluster ID of a request.
+     * Checks the cluster ID of a request. 0 disables the check.
      *
      * @throws PlacementDriverException.WrongCluster if it is not this cluster's ID
      */
     public void requireCluster(long requestClusterId) {
-        if (requestClusterId != clusterId) {
+        if (requestClusterId != 0 && requestClusterId != clusterId) {
             throw new PlacementDriverException.WrongCluster(
                     "the request is for cluster %s, this placement driver serves cluster %s"
                             .formatted(

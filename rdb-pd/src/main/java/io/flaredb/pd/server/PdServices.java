@@ -22,6 +22,7 @@ public final class PdServices {
     private final PlacementDriverService service;
     private final MembershipManager manager;
     private final MembershipService membership;
+private final LeaderForwarder forwarder;
 
     /**
      * Creates the services, and starts to manage the node's membership.
@@ -35,11 +36,12 @@ public final class PdServices {
         this.manager = new MembershipManager(node, join, onRemoved);
         this.membership = new MembershipService(node, manager);
         this.service = new PlacementDriverService(node, membership);
-        manager.start();
+        this.forwarder = new LeaderForwarder(node::remoteLeaderAddress, node.options().environment().channelCredentials());
+manager.start();
     }
 
     public List<BindableService> all() {
-        return List.of(service, membership);
+        return List.of(forwarder.wrap(service), membership);
     }
 
     /** Makes the server's health service report a member that knows no leader. */
@@ -52,6 +54,7 @@ public final class PdServices {
     /** Closes the timestamp streams and waits up to {@code timeout} for queued metadata writes. */
     public void finish(Duration timeout) {
         manager.close();
+forwarder.close();
         service.finish(timeout);
     }
 }

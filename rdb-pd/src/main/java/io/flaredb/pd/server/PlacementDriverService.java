@@ -72,7 +72,7 @@ import java.util.function.Supplier;
  * deposed leader could return stale results, or reject a store that registered with its successor.
  */
 final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverImplBase {
-    private static final Status SHUTTING_DOWN =
+    static final Status SHUTTING_DOWN =
             Status.UNAVAILABLE.withDescription("the placement driver is shutting down");
 
     /** Well below gRPC's default message limit of 4 MiB. */
