@@ -74,7 +74,8 @@ class NodeJsClientIT {
 
             assertThat(results)
                     .isEqualTo(LongStream.rangeClosed(1, results.size()).boxed().toList());
-            assertThat(db.cas().increment(Bytes.utf8("counter"), 1)).isEqualTo(results.size() + 1);
+            assertThat(db.cas().increment(Bytes.utf8("counter"), 1).value())
+                    .isEqualTo(results.size() + 1);
             assertThat(outputOf(start("node", example.resolve("demo.js").toString(), endpoints)))
                     .contains(
                             "get: Ada\nscan: user/1 = Ada\nscan: user/2 = Grace\nvisits: 1\ntimestamp: ");

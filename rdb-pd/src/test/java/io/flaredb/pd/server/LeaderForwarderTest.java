@@ -90,7 +90,7 @@ class LeaderForwarderTest {
         assertThat(streams.getLast().read()).isNotNull();
         assertThatThrownBy(() -> follower().getTso(ONE)).hasMessageContaining("RESOURCE_EXHAUSTED");
 
-        streams.getFirst().cancel("no longer needed", null);
+        streams.removeLast().cancel("no longer needed", null);
         eventually().untilAsserted(() -> follower().getTso(ONE));
 
         pd.stop(2);
