@@ -1,7 +1,7 @@
 // Usage: node demo.js HOST:PORT[,HOST:PORT...]
 import { FlareDb } from "./flaredb.js";
 
-const db = new FlareDb(process.argv[2] ?? "127.0.0.1:20160");
+const db = new FlareDb(process.argv[2] ?? "127.0.0.1:2379");
 await db.put("user/1", "Ada");
 await db.put("user/2", "Grace");
 console.log(`get: ${await db.get("user/1")}`);
