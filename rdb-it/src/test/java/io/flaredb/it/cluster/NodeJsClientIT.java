@@ -53,12 +53,19 @@ class NodeJsClientIT {
         Path stopFile = directory.resolve("stop");
         try (NodeCluster cluster = new NodeCluster(directory, 3).init()) {
             FlareDb db = cluster.client();
-            Node pdLeader = cluster.awaitPdLeader();
-            Node victim =
-                    cluster.nodes().stream()
-                            .filter(node -> !node.equals(pdLeader))
-                            .findFirst()
-                            .orElseThrow();
+            await("three PD members")
+                    .atMost(FlareProcess.DEADLINE)
+                    .until(() ->
+                            cluster.nodes().stream()
+                                    .allMatch(node ->
+                                            NodeCluster.clusterInfo(node)
+                                                    .filter(info ->
+                                                            info.hasResponder()
+                                                                    && info.getLeaderId() != 0
+                                                                    && info.getMembersCount() == 3)
+                                                    .isPresent()));
+            // The victim serves the client, and leads both the PD and the region.
+            Node victim = cluster.awaitPdLeader();
             db.cluster().transferLeader(db.cluster().regions().getFirst().id(), victim.storeId());
             String endpoints = victim.spec().address() + "," + cluster.endpoints();
 

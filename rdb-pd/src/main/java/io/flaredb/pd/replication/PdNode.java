@@ -505,11 +505,13 @@ public final class PdNode implements AutoCloseable {
         return term == null ? CompletableFuture.failedFuture(notLeader()) : term.confirm();
     }
 
-/** Returns the leader's address, or an empty string if this member leads or knows no leader. */
-public String remoteLeaderAddress ( ) { return currentTerm ( ) != null ? "" : notLeader ( ) . leaderAddress ( ) ; } 
+    /** Returns the leader's address, or an empty string if this member leads or knows no leader. */
+    public String remoteLeaderAddress() {
+        return currentTerm() != null ? "" : notLeader().leaderAddress();
+    }
 
- /** Returns the term that this member leads, or null if there is none. */
-public @ Nullable LeaderTerm currentTerm ( ) { 
+    /** Returns the term that this member leads, or null if there is none. */
+    public @Nullable LeaderTerm currentTerm() {
         Replica running = replica;
         return running == null ? null : running.leadership().current();
     }

@@ -22,7 +22,7 @@ public final class PdServices {
     private final PlacementDriverService service;
     private final MembershipManager manager;
     private final MembershipService membership;
-private final LeaderForwarder forwarder;
+    private final LeaderForwarder forwarder;
 
     /**
      * Creates the services, and starts to manage the node's membership.
@@ -36,8 +36,11 @@ private final LeaderForwarder forwarder;
         this.manager = new MembershipManager(node, join, onRemoved);
         this.membership = new MembershipService(node, manager);
         this.service = new PlacementDriverService(node, membership);
-        this.forwarder = new LeaderForwarder(node::remoteLeaderAddress, node.options().environment().channelCredentials());
-manager.start();
+        this.forwarder =
+                new LeaderForwarder(
+                        node::remoteLeaderAddress,
+                        node.options().environment().channelCredentials());
+        manager.start();
     }
 
     public List<BindableService> all() {
@@ -54,7 +57,7 @@ manager.start();
     /** Closes the timestamp streams and waits up to {@code timeout} for queued metadata writes. */
     public void finish(Duration timeout) {
         manager.close();
-forwarder.close();
+        forwarder.close();
         service.finish(timeout);
     }
 }
