@@ -61,6 +61,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
@@ -537,12 +538,9 @@ class ForwardingTest {
     }
 
     private static List<String> trailer(StatusRuntimeException failure, String name) {
-        return Stream.ofNullable(failure.getTrailers())
-                .flatMap(trailers ->
-                        Stream.ofNullable(
-                                trailers.get(
-                                        Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER))))
-                .toList();
+        Metadata trailers = Objects.requireNonNull(failure.getTrailers());
+        String value = trailers.get(Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER));
+        return value == null ? List.of() : List.of(value);
     }
 
     private String firstStoreAddress() {
