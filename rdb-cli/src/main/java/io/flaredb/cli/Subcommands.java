@@ -2,6 +2,7 @@ package io.flaredb.cli;
 
 import io.flaredb.cli.admin.ConfigCommand;
 import io.flaredb.cli.admin.HealthCommand;
+import io.flaredb.cli.admin.RecoverCommand;
 import io.flaredb.cli.admin.RegionCommand;
 import io.flaredb.cli.admin.SchedulerCommand;
 import io.flaredb.cli.admin.StatusCommand;
@@ -45,6 +46,7 @@ final class Subcommands {
                     RegionCommand.class,
                     SchedulerCommand.class,
                     ConfigCommand.class,
+                    RecoverCommand.class,
                     BenchCommand.class,
                     CompletionCommand.class,
                     AotTrainCommand.class,

@@ -6,6 +6,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.PdMemberInfo;
+import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.concurrent.Futures;
@@ -24,6 +25,7 @@ import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.request.RequestFailure;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -199,6 +201,17 @@ final class EmbeddedBackend implements Backend {
 
     @Override
     public CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
+        return requiresCluster();
+    }
+
+    @Override
+    public CompletableFuture<RecoveryPlan> planRecovery(Set<Long> lostStoreIds, Deadline deadline) {
+        return requiresCluster();
+    }
+
+    @Override
+    public CompletableFuture<RecoveryPlan> recoverRegions(
+            Set<Long> lostStoreIds, boolean recreateEmpty, Deadline deadline) {
         return requiresCluster();
     }
 

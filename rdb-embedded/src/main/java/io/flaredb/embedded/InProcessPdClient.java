@@ -75,6 +75,7 @@ record InProcessPdClient(PlacementDriver driver) implements PdClient {
                         PlacementDriverException.StoreInUse _,
                         PlacementDriverException.NotEnoughStores _,
                         PlacementDriverException.MembershipRejected _,
+                        PlacementDriverException.RecoveryRejected _,
                         PlacementDriverException.BootstrapMismatch _,
                         PlacementDriverException.NotFound _ ->
                         PdException.rejected(message, e);

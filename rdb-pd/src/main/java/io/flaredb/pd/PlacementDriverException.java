@@ -64,6 +64,15 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         }
     }
 
+    /** An unsafe recovery cannot start in the cluster's current state. Nothing was changed. */
+    public static final class RecoveryRejected extends PlacementDriverException {
+        private static final long serialVersionUID = 1L;
+
+        public RecoveryRejected(String message) {
+            super(message, null);
+        }
+    }
+
     /** The change needs more usable stores than the cluster has. */
     public static final class NotEnoughStores extends PlacementDriverException {
         private static final long serialVersionUID = 1L;

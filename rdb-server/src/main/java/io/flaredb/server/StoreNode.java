@@ -16,6 +16,8 @@ import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
+import io.flaredb.server.recovery.BanDetector;
+import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
@@ -58,6 +60,7 @@ public final class StoreNode implements AutoCloseable {
     /** The time that shutdown allows for each of its phases: draining writes, reads and calls. */
     static final Duration STOP_GRACE = Duration.ofSeconds(10);
 
+    private final Path dataDir;
     private final StorageEngine engine;
     private final StoreOptions options;
     private final Consumer<Throwable> onFatal;
@@ -80,10 +83,12 @@ public final class StoreNode implements AutoCloseable {
     private volatile boolean drained;
 
     private StoreNode(
+            Path dataDir,
             StorageEngine engine,
             StoreIdentity identity,
             StoreOptions options,
             Consumer<Throwable> onFatal) {
+        this.dataDir = dataDir;
         this.engine = engine;
         this.identity = identity;
         this.options = options;
@@ -112,6 +117,7 @@ public final class StoreNode implements AutoCloseable {
      *     store, or is corrupt
      */
     public static StoreNode open(Path dataDir, StoreOptions options, Consumer<Throwable> onFatal) {
+        BanDetector.checkNotBanned(dataDir);
         StorageEngine engine = StorageEngine.open(dataDir, options.storage(), ProcessRole.STORE);
         try {
             StoreIdentity identity =
@@ -122,7 +128,7 @@ public final class StoreNode implements AutoCloseable {
                 // Persist the UUID first, so that registration is idempotent across a crash.
                 engine.writeIdentity(identity);
             }
-            return new StoreNode(engine, identity, options, onFatal);
+            return new StoreNode(dataDir, engine, identity, options, onFatal);
         } catch (RuntimeException | Error e) {
             engine.close();
             throw e;
@@ -174,7 +180,9 @@ public final class StoreNode implements AutoCloseable {
             engine.writeIdentity(joined); // last, so that an interrupted join is retried
             identity = joined;
         }
-        runtime = StoreRuntime.of(address, engine, joined, incarnation, pd, options, this::fail);
+        runtime =
+                StoreRuntime.of(
+                        dataDir, address, engine, joined, incarnation, pd, options, this::fail);
         return 0;
     }
 
@@ -244,6 +252,7 @@ public final class StoreNode implements AutoCloseable {
 
     /** Starts the replicas and the heartbeats. */
     public synchronized void start() {
+        banDetector().checkBeforeStart(storedRegions());
         requireRuntime().start();
     }
 
@@ -335,6 +344,16 @@ public final class StoreNode implements AutoCloseable {
     /** Returns the component that reclaims the disk space of deleted data. */
     public StoreCompactor compactor() {
         return requireRuntime().compactor();
+    }
+
+    /** Returns the component that executes unsafe recoveries. */
+    public RegionRecoverer recoverer() {
+        return requireRuntime().recoverer();
+    }
+
+    /** Returns the component that knows which stores an unsafe recovery has banned. */
+    public BanDetector banDetector() {
+        return requireRuntime().banDetector();
     }
 
     /** Returns the handler for key-value requests. */

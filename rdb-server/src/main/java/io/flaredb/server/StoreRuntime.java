@@ -9,6 +9,8 @@ import io.flaredb.server.heartbeat.HeartbeatTask;
 import io.flaredb.server.placement.GrpcStoreAdminClient;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.StoreAddressCache;
+import io.flaredb.server.recovery.BanDetector;
+import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
@@ -16,6 +18,7 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.stall.StallDetector;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.StoreIdentity;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -35,7 +38,9 @@ record StoreRuntime(
         HeartbeatScheduler heartbeats,
         HeartbeatTask heartbeatTask,
         StoreCompactor compactor,
-        StallDetector stallDetector) {
+        StallDetector stallDetector,
+        RegionRecoverer recoverer,
+        BanDetector banDetector) {
     private static final Logger log = LoggerFactory.getLogger(StoreRuntime.class);
 
     /**
@@ -45,6 +50,7 @@ record StoreRuntime(
      * @param incarnation the value with which this process registered
      */
     static StoreRuntime of(
+            Path dataDir,
             String address,
             StorageEngine engine,
             StoreIdentity self,
@@ -91,6 +97,10 @@ record StoreRuntime(
                         onFatal);
         MembershipVerifier verifier = new MembershipVerifier(self.storeId(), regions, storeAdmin);
         StallDetector stallDetector = new StallDetector(engine, regions::all, confChanges);
+        RegionRecoverer recoverer =
+                new RegionRecoverer(engine, regions, options.environment().clock());
+        BanDetector banDetector =
+                new BanDetector(dataDir, self.storeId(), regions, storeAdmin::lostStores, onFatal);
         HeartbeatTask heartbeatTask =
                 new HeartbeatTask(
                         self,
@@ -104,6 +114,8 @@ record StoreRuntime(
                         verifier,
                         heartbeats::trigger,
                         stallDetector::isStalled,
+                        recoverer,
+                        banDetector,
                         options.sessionTtl(),
                         options.environment().clock(),
                         onFatal);
@@ -119,7 +131,9 @@ record StoreRuntime(
                         host,
                         options.heartbeatInterval().dividedBy(2),
                         options.environment().meterRegistry()),
-                stallDetector);
+                stallDetector,
+                recoverer,
+                banDetector);
     }
 
     /** Called when a region's leader or configuration has changed. */

@@ -259,7 +259,11 @@ public final class StoreServer implements AutoCloseable {
                                     address()));
                     server.add(
                             checkingTargetHost(
-                                    new StoreService(node.identity(), node.compactor()),
+                                    new StoreService(
+                                            node.identity(),
+                                            node.compactor(),
+                                            node.recoverer(),
+                                            node.banDetector()),
                                     address()));
                     node.start();
                     node.detectStalls(loops);

@@ -63,6 +63,10 @@ public enum FailPoint {
     /** After the new replica's descriptor is durable, before the replica starts. */
     CREATED,
 
+    /** After an unsafe recovery has extended a replica's log, before it stores the descriptor. */
+    RECOVERY_LOGGED,
+    /** After the recovered replica's descriptor is durable, before the replica starts. */
+    RECOVERY_STORED,
     /** After a removed replica has stopped and its tombstone state is persisted. */
     DESTROY_MARKED,
     /** After the replica's data is deleted in memory. */

@@ -111,7 +111,7 @@ public final class RegionCommand extends CommandGroup {
     }
 
     /** Ignores {@code --encoding}, because the table must be able to show any key. */
-    private static String bound(Bytes key) {
+    static String bound(Bytes key) {
         return key.isEmpty() ? "-" : key.toString();
     }
 }

@@ -2,6 +2,7 @@ package io.flaredb.client.admin;
 
 import io.flaredb.client.AsyncRawKv;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -73,4 +74,10 @@ public interface AsyncCluster {
 
     /** See {@link Cluster#checkRegion}. */
     CompletableFuture<ConsistencyReport> checkRegion(long regionId);
+
+    /** See {@link Cluster#planRecovery}. */
+    CompletableFuture<RecoveryPlan> planRecovery(Set<Long> lostStoreIds);
+
+    /** See {@link Cluster#recoverRegions}. */
+    CompletableFuture<RecoveryPlan> recoverRegions(Set<Long> lostStoreIds, boolean recreateEmpty);
 }

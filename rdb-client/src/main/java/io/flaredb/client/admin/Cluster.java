@@ -5,6 +5,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RawKv;
 import io.flaredb.client.RequestRejectedException;
 import java.util.List;
+import java.util.Set;
 
 /**
  * Cluster metadata from the placement driver, and administrative operations on stores and regions.
@@ -197,6 +198,33 @@ public interface Cluster {
      * @throws RequestRejectedException if the store is embedded and therefore has only one replica
      */
     ConsistencyReport checkRegion(long regionId);
+
+    /**
+     * Returns what {@link #recoverRegions} would do now. Changes nothing.
+     *
+     * @param lostStoreIds between 1 and 4,096 stores
+     * @throws RequestRejectedException if a listed store is running, or if a store that is not
+     *     listed has a replica of an affected region and does not respond
+     */
+    RecoveryPlan planRecovery(Set<Long> lostStoreIds);
+
+    /**
+     * Makes the regions that have no majority without the lost stores writable again, and waits
+     * until they have a leader. <b>Acknowledged writes may be lost.</b> Each region continues from
+     * its most advanced surviving replica, and the schedulers then add replicas.
+     *
+     * <p>The lost stores are removed and can never rejoin. New versions in a recovered region are
+     * above all earlier ones. A retry of a write from before the recovery is not executed and ends
+     * with an {@link OutcomeUnknownException}.
+     *
+     * @param recreateEmpty whether to recreate regions without a surviving replica, without their
+     *     data
+     * @throws RequestRejectedException as for {@link #planRecovery}, or if a region has no
+     *     surviving replica and {@code recreateEmpty} is false; nothing was changed
+     * @throws OutcomeUnknownException if the recovery may have started; it then continues in the
+     *     background, and it is safe to call this method again
+     */
+    RecoveryPlan recoverRegions(Set<Long> lostStoreIds, boolean recreateEmpty);
 
     /** Returns the non-blocking form of this interface. */
     AsyncCluster async();

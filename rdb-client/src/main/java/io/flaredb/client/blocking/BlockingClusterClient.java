@@ -7,10 +7,12 @@ import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.PdMemberInfo;
+import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import java.util.List;
+import java.util.Set;
 
 /** Implements {@link Cluster} by waiting for the futures of {@link AsyncCluster}. Thread-safe. */
 public final class BlockingClusterClient implements Cluster {
@@ -130,6 +132,16 @@ public final class BlockingClusterClient implements Cluster {
     @Override
     public ConsistencyReport checkRegion(long regionId) {
         return FutureWaiter.read(direct.checkRegion(regionId));
+    }
+
+    @Override
+    public RecoveryPlan planRecovery(Set<Long> lostStoreIds) {
+        return FutureWaiter.read(direct.planRecovery(lostStoreIds));
+    }
+
+    @Override
+    public RecoveryPlan recoverRegions(Set<Long> lostStoreIds, boolean recreateEmpty) {
+        return FutureWaiter.change(direct.recoverRegions(lostStoreIds, recreateEmpty));
     }
 
     @Override

@@ -6,12 +6,14 @@ import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.PdMemberInfo;
+import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.spi.Backend;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -140,5 +142,17 @@ public final class AsyncClusterClient implements AsyncCluster {
     @Override
     public CompletableFuture<ConsistencyReport> checkRegion(long regionId) {
         return runner.start(deadline -> backend.checkRegion(regionId, deadline));
+    }
+
+    @Override
+    public CompletableFuture<RecoveryPlan> planRecovery(Set<Long> lostStoreIds) {
+        return runner.start(deadline -> backend.planRecovery(Set.copyOf(lostStoreIds), deadline));
+    }
+
+    @Override
+    public CompletableFuture<RecoveryPlan> recoverRegions(
+            Set<Long> lostStoreIds, boolean recreateEmpty) {
+        return runner.start(deadline ->
+                backend.recoverRegions(Set.copyOf(lostStoreIds), recreateEmpty, deadline));
     }
 }

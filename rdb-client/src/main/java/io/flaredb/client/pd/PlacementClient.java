@@ -145,9 +145,22 @@ public final class PlacementClient {
             LongFunction<Q> request,
             String unknownOutcome,
             Deadline deadline) {
+        return change(method, request, unknownOutcome, Duration.ZERO, deadline);
+    }
+
+    /**
+     * Like the other overload, for an RPC that the leader needs up to {@code minAttempt} to serve.
+     */
+    <Q, R> CompletableFuture<R> change(
+            MethodDescriptor<Q, R> method,
+            LongFunction<Q> request,
+            String unknownOutcome,
+            Duration minAttempt,
+            Deadline deadline) {
         AtomicBoolean maybeApplied = new AtomicBoolean();
         return callWithRetry(
                         deadline,
+                        minAttempt,
                         attempt -> {
                             AtomicBoolean foundLeader = new AtomicBoolean();
                             LongFunction<Q> tracked =
@@ -184,6 +197,14 @@ public final class PlacementClient {
      */
     private <R> CompletableFuture<R> callWithRetry(
             Deadline deadline, Function<Deadline, CompletableFuture<R>> attempt) {
+        return callWithRetry(deadline, Duration.ZERO, attempt);
+    }
+
+    /** Like the other overload, but gives each attempt at least {@code minAttempt}. */
+    <R> CompletableFuture<R> callWithRetry(
+            Deadline deadline,
+            Duration minAttempt,
+            Function<Deadline, CompletableFuture<R>> attempt) {
         AtomicInteger timedOutAttempts = new AtomicInteger();
         return retry.run(
                 deadline,
@@ -191,7 +212,10 @@ public final class PlacementClient {
                     long nanos =
                             Math.min(
                                     deadline.remainingNanos(),
-                                    AttemptTimeouts.nanos(deadline, timedOutAttempts.get()));
+                                    Math.max(
+                                            minAttempt.toNanos(),
+                                            AttemptTimeouts.nanos(
+                                                    deadline, timedOutAttempts.get())));
                     Deadline attemptDeadline = Deadline.after(Duration.ofNanos(nanos));
                     return attempt.apply(attemptDeadline)
                             .whenComplete((response, error) -> {

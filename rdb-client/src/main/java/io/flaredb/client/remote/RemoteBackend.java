@@ -5,11 +5,13 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.PdMemberInfo;
+import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.pd.PdMemberAdmin;
 import io.flaredb.client.pd.PlacementClient;
+import io.flaredb.client.pd.RecoveryClient;
 import io.flaredb.client.pd.SchedulingClient;
 import io.flaredb.client.pd.TimestampStream;
 import io.flaredb.client.retry.Deadline;
@@ -25,6 +27,7 @@ import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.proto.kv.RequestId;
 import io.grpc.ChannelCredentials;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -44,6 +47,7 @@ public final class RemoteBackend implements Backend {
     private final RemoteKvSender kv;
     private final RegionAdmin admin;
     private final StoreAdmin storeAdmin;
+    private final RecoveryClient recovery;
     private final TimestampStream timestamps;
 
     /**
@@ -68,6 +72,7 @@ public final class RemoteBackend implements Backend {
                 new RemoteKvSender(
                         regions, new IdempotentWriter(locator, stores, regions, retry), null);
         this.admin = new RegionAdmin(locator, regions, stores, retry);
+        this.recovery = new RecoveryClient(placement, retry);
         this.storeAdmin = new StoreAdmin(placement, channels, retry);
         this.timestamps = new TimestampStream(placement, timer);
     }
@@ -176,6 +181,17 @@ public final class RemoteBackend implements Backend {
     @Override
     public CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
         return admin.checkRegion(regionId, deadline);
+    }
+
+    @Override
+    public CompletableFuture<RecoveryPlan> planRecovery(Set<Long> lostStoreIds, Deadline deadline) {
+        return recovery.plan(lostStoreIds, deadline);
+    }
+
+    @Override
+    public CompletableFuture<RecoveryPlan> recoverRegions(
+            Set<Long> lostStoreIds, boolean recreateEmpty, Deadline deadline) {
+        return recovery.recover(lostStoreIds, recreateEmpty, deadline);
     }
 
     @Override

@@ -5,11 +5,13 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.PdMemberInfo;
+import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.tso.TimestampRange;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -62,6 +64,12 @@ public interface Backend extends AutoCloseable {
 
     /** Runs a consistency check. Replicas that do not respond in time are reported as missing. */
     CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline);
+
+    CompletableFuture<RecoveryPlan> planRecovery(Set<Long> lostStoreIds, Deadline deadline);
+
+    /** Completes when every recovered region has a leader. */
+    CompletableFuture<RecoveryPlan> recoverRegions(
+            Set<Long> lostStoreIds, boolean recreateEmpty, Deadline deadline);
 
     /** Ends the in-flight operations as described in {@link FlareDb#close}. Idempotent. */
     @Override

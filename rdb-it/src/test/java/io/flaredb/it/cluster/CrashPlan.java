@@ -58,6 +58,8 @@ final class CrashPlan {
                     INSTALLED,
                     CREATING,
                     CREATED,
+                    RECOVERY_LOGGED,
+                    RECOVERY_STORED,
                     DESTROY_MARKED,
                     DESTROY_CLEARED,
                     DESTROY_FLUSHED,

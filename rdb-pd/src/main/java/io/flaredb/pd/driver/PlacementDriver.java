@@ -13,9 +13,12 @@ import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.tso.TimestampOracle;
 import io.flaredb.pd.tso.TimestampRateLimiter;
+import io.flaredb.pd.unsafe.RecoveryCoordinator;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
+import io.flaredb.proto.pd.RecoverRegionsRequest;
+import io.flaredb.proto.pd.RecoverRegionsResponse;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.RegionRoute;
@@ -77,6 +80,7 @@ public final class PlacementDriver implements AutoCloseable {
     private final TimestampOracle oracle;
     private final TimestampRateLimiter timestampLimiter;
     private final RouteDisputes disputes;
+    private final RecoveryCoordinator recovery;
 
     private PlacementDriver(
             ServerEnvironment environment,
@@ -103,6 +107,14 @@ public final class PlacementDriver implements AutoCloseable {
         this.oracle = oracle;
         this.timestampLimiter = new TimestampRateLimiter(environment.clock()::nanoTime);
         this.disputes = new RouteDisputes(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
+        this.recovery =
+                new RecoveryCoordinator(
+                        clusterId,
+                        state,
+                        environment.channelCredentials(),
+                        id -> storeMonitor.stateOf(id) == StoreState.STORE_STATE_UP,
+                        () -> oracle.allocate(1),
+                        regionStats::appliedIndex);
     }
 
     /**
@@ -247,11 +259,13 @@ public final class PlacementDriver implements AutoCloseable {
                                 request.getStats(),
                                 environment.clock().currentTimeMillis()));
         StoreRecord store = requireStore(after, request.getStoreId());
-        return StoreHeartbeatResponse.newBuilder()
-                .setLogPosition(store.stats().getLogPosition())
-                .setReplicas(after.config().getReplicas())
-                .setLifecycle(store.lifecycle())
-                .build();
+        StoreHeartbeatResponse.Builder response =
+                StoreHeartbeatResponse.newBuilder()
+                        .setLogPosition(store.stats().getLogPosition())
+                        .setReplicas(after.config().getReplicas())
+                        .setLifecycle(store.lifecycle());
+        recovery.addInstructions(request.getStoreId(), response);
+        return response.build();
     }
 
     /**
@@ -362,6 +376,14 @@ public final class PlacementDriver implements AutoCloseable {
         waiting.forget(storeId);
         storeMonitor.forget(storeId);
         steps.stability().forget(storeId);
+    }
+
+    /**
+     * Plans or starts an unsafe recovery. Blocks for several seconds while it queries the stores.
+     */
+    public RecoverRegionsResponse recoverRegions(RecoverRegionsRequest request) {
+        requireCluster(request.getClusterId());
+        return recovery.recover(request);
     }
 
     /**

@@ -80,6 +80,12 @@ final class RegionStatsCache {
         return report != null && nanoClock.getAsLong() - report.nanos() <= timeoutNanos;
     }
 
+    /** Returns the applied index of the region's latest heartbeat, or 0 if there was none. */
+    long appliedIndex(long regionId) {
+        LeaderReport report = byRegion.get(regionId);
+        return report == null ? 0 : report.appliedIndex();
+    }
+
     /** Returns the IDs of the peers that did not respond to the leader at its last heartbeat. */
     Set<Long> unresponsivePeerIds(long regionId) {
         LeaderReport report = byRegion.get(regionId);

@@ -111,6 +111,11 @@ record StoreRegistration(
             UnaryOperator<StoreRecord> withLatestHeartbeat,
             Duration heartbeatTimeout) {
         StoreRecord known = state.storeOf(uuid);
+        if (clusterId == ourClusterId && state.recovery().lostStoreIds().contains(storeId)) {
+            throw new PlacementDriverException.WrongCluster(
+                    "store %s was declared lost by 'recover regions'; its data directory cannot be used again, so start with a new one"
+                            .formatted(Long.toUnsignedString(storeId)));
+        }
         checkIdentity(known, ourClusterId);
         if (known == null && state.stores().size() >= RequestLimits.MAX_STORES) {
             throw new PlacementDriverException.InvalidRequest(
@@ -263,10 +268,7 @@ record StoreRegistration(
                     throw new PlacementDriverException.WrongCluster(
                             ("address %s is registered to store %s, and region"
                                             + " %s has no quorum without that store: start with"
-                                            + " its data directory. If the directory is lost,"
-                                            + " use a different address so that the other"
-                                            + " regions can recover; the remaining data of this"
-                                            + " region can be read with --stale")
+                                            + " its data directory. If the directory is lost, run 'flaredb recover regions' first")
                                     .formatted(
                                             address,
                                             Long.toUnsignedString(owner.id()),

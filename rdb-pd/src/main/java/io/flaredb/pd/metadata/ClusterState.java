@@ -29,6 +29,7 @@ import org.jspecify.annotations.Nullable;
  * @param config the cluster's settings
  * @param steps the scheduler steps in flight, by region ID in unsigned order
  * @param members the members of the placement driver
+ * @param recovery the state of unsafe region recoveries
  */
 public record ClusterState(
         long nextStoreId,
@@ -37,7 +38,8 @@ public record ClusterState(
         NavigableMap<Bytes, RegionRoute> regions,
         ClusterConfig config,
         NavigableMap<Long, ScheduledStep> steps,
-        MemberList members) {
+        MemberList members,
+        RecoveryState recovery) {
 
     /** Creates a state with default settings, no steps in flight and no members. */
     public ClusterState(
@@ -52,7 +54,8 @@ public record ClusterState(
                 regions,
                 ClusterConfig.getDefaultInstance(),
                 new TreeMap<>(Long::compareUnsigned),
-                MemberList.EMPTY);
+                MemberList.EMPTY,
+                RecoveryState.NONE);
     }
 
     /** Returns whether the initial regions have been created. */
@@ -143,14 +146,16 @@ public record ClusterState(
                 regions,
                 config,
                 steps,
-                members);
+                members,
+                recovery);
     }
 
     /** Removes a store. Its ID is never reused. */
     public ClusterState withoutStore(long id) {
         NavigableMap<Long, StoreRecord> changed = new TreeMap<>(stores);
         changed.remove(id);
-        return new ClusterState(nextStoreId, nextPeerId, changed, regions, config, steps, members);
+        return new ClusterState(
+                nextStoreId, nextPeerId, changed, regions, config, steps, members, recovery);
     }
 
     public ClusterState withRegion(RegionRoute route) {
@@ -167,7 +172,8 @@ public record ClusterState(
                 changed,
                 config,
                 steps,
-                members);
+                members,
+                recovery);
     }
 
     public ClusterState withInitialRegions(List<RegionRoute> routes) {
@@ -180,26 +186,35 @@ public record ClusterState(
                 first,
                 config,
                 steps,
-                members);
+                members,
+                recovery);
     }
 
     /** Allocates a peer ID: the returned state's {@link #nextPeerId} minus one. */
     public ClusterState withPeerIdAllocated() {
         return new ClusterState(
-                nextStoreId, nextPeerId + 1, stores, regions, config, steps, members);
+                nextStoreId, nextPeerId + 1, stores, regions, config, steps, members, recovery);
     }
 
     public ClusterState withConfig(ClusterConfig changed) {
-        return new ClusterState(nextStoreId, nextPeerId, stores, regions, changed, steps, members);
+        return new ClusterState(
+                nextStoreId, nextPeerId, stores, regions, changed, steps, members, recovery);
     }
 
     /** Replaces all steps in flight. */
     public ClusterState withSteps(NavigableMap<Long, ScheduledStep> changed) {
-        return new ClusterState(nextStoreId, nextPeerId, stores, regions, config, changed, members);
+        return new ClusterState(
+                nextStoreId, nextPeerId, stores, regions, config, changed, members, recovery);
+    }
+
+    public ClusterState withRecovery(RecoveryState changed) {
+        return new ClusterState(
+                nextStoreId, nextPeerId, stores, regions, config, steps, members, changed);
     }
 
     public ClusterState withMembers(MemberList changed) {
-        return new ClusterState(nextStoreId, nextPeerId, stores, regions, config, steps, changed);
+        return new ClusterState(
+                nextStoreId, nextPeerId, stores, regions, config, steps, changed, recovery);
     }
 
     /**

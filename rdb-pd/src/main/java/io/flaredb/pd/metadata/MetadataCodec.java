@@ -5,6 +5,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
+import io.flaredb.proto.pd.RegionRecovery;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.ScheduledStep;
 import io.flaredb.proto.pd.StoreStatus;
@@ -13,8 +14,10 @@ import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -30,9 +33,11 @@ import org.jspecify.annotations.Nullable;
  * key                        value
  * -------------------------  ---------------------------------------------------------------
  * "config"                   pdpb.ClusterConfig; if absent, replicas is derived from the regions
+ * "lost-stores"              [u64 highest version base] n x [u64 id of a banned store]
  * "members"                  [u64 next member id][pdpb.GetClusterInfoResponse: members only]
  * "next-peer-id"             [u64 id]; if absent, derived from the peers of all regions
  * "next-store-id"            [u64 id]
+ * "recovery/" [u64 region]   pdpb.RegionRecovery that may not have finished
  * "region/" [u64 region id]  pdpb.RegionRoute: region, leader and term only
  * "step/" [u64 region id]    pdpb.ScheduledStep: the region's step in flight
  * "store/" [u64 store id]    [16 bytes uuid][pdpb.StoreStatus: store, last heartbeat, stats,
@@ -51,6 +56,8 @@ public final class MetadataCodec {
     private static final Bytes CONFIG = Bytes.utf8("config");
     private static final Bytes NEXT_PEER_ID = Bytes.utf8("next-peer-id");
     private static final Bytes NEXT_STORE_ID = Bytes.utf8("next-store-id");
+    private static final Bytes LOST_STORES = Bytes.utf8("lost-stores");
+    private static final Bytes RECOVERY = Bytes.utf8("recovery/");
     private static final Bytes REGION = Bytes.utf8("region/");
     private static final Bytes STEP = Bytes.utf8("step/");
     private static final Bytes STORE = Bytes.utf8("store/");
@@ -98,6 +105,26 @@ public final class MetadataCodec {
     /** Returns the entry of a region whose step has ended: an entry with an empty value. */
     public static RawEntry endedStep(long regionId) {
         return new RawEntry(keyWithId(STEP, regionId), Bytes.EMPTY);
+    }
+
+    /** Returns the entry for the version base and the banned stores. */
+    public static RawEntry lostStores(RecoveryState state) {
+        ByteBuffer value =
+                ByteBuffer.allocate(Long.BYTES * (1 + state.lostStoreIds().size()))
+                        .putLong(state.versionBase());
+        state.lostStoreIds().forEach(value::putLong);
+        return new RawEntry(LOST_STORES, Bytes.wrap(value.array()));
+    }
+
+    public static RawEntry recovery(RegionRecovery recovery) {
+        return new RawEntry(
+                keyWithId(RECOVERY, recovery.getRegion().getId()),
+                Bytes.wrap(recovery.toByteArray()));
+    }
+
+    /** Returns the entry that deletes a region's recovery. */
+    public static RawEntry finishedRecovery(long regionId) {
+        return new RawEntry(keyWithId(RECOVERY, regionId), Bytes.EMPTY);
     }
 
     public static RawEntry region(RegionRoute route) {
@@ -177,6 +204,8 @@ public final class MetadataCodec {
         private ClusterConfig config = ClusterConfig.getDefaultInstance();
         private long nextStoreId = 1;
         private long nextPeerId = 1;
+        private final Map<Long, RegionRecovery> recoveries = new HashMap<>();
+        private RecoveryState recovery = RecoveryState.NONE; // without the pending recoveries
         private long tsoHighWaterMark;
         private MemberList members = MemberList.EMPTY;
 
@@ -207,6 +236,14 @@ public final class MetadataCodec {
                 } else {
                     steps.put(regionId, ScheduledStep.parseFrom(value.unsafeArray()));
                 }
+            } else if (key.equals(LOST_STORES)
+                    && !value.isEmpty()
+                    && value.size() % Long.BYTES == 0) {
+                recovery = readLostStores(value);
+            } else if (startsWith(key, RECOVERY) && value.isEmpty()) {
+                recoveries.remove(idIn(key));
+            } else if (startsWith(key, RECOVERY)) {
+                recoveries.put(idIn(key), RegionRecovery.parseFrom(value.unsafeArray()));
             } else if (key.equals(TSO_HIGH_WATER_MARK)) {
                 tsoHighWaterMark = readU64(key, value);
             } else if (key.equals(MEMBERS) && value.size() >= Long.BYTES) {
@@ -252,7 +289,8 @@ public final class MetadataCodec {
                             ? config.toBuilder().setReplicas(usualReplicaCount()).build()
                             : config,
                     new TreeMap<>(steps),
-                    members);
+                    members,
+                    recovery.withPending(recoveries));
         }
 
         /** Returns the median replica count, or 0 if there are no regions. */
@@ -264,6 +302,16 @@ public final class MetadataCodec {
                     .findFirst()
                     .orElse(0);
         }
+    }
+
+    private static RecoveryState readLostStores(Bytes value) {
+        ByteBuffer in = ByteBuffer.wrap(value.unsafeArray());
+        long versionBase = in.getLong();
+        List<Long> ids = new ArrayList<>();
+        while (in.hasRemaining()) {
+            ids.add(in.getLong());
+        }
+        return new RecoveryState(versionBase, ids, Map.of());
     }
 
     private static StoreRecord readStore(byte[] value) throws InvalidProtocolBufferException {

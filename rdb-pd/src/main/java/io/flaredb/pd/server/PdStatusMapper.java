@@ -46,6 +46,7 @@ final class PdStatusMapper {
             case PlacementDriverException.InvalidRequest invalid -> Status.INVALID_ARGUMENT;
             case PlacementDriverException.WrongCluster wrong -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.BootstrapMismatch other -> Status.FAILED_PRECONDITION;
+            case PlacementDriverException.RecoveryRejected unsafe -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.StoreInUse used -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.NotEnoughStores few -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.AddressTaken taken -> Status.ALREADY_EXISTS;

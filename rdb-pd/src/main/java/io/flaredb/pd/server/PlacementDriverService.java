@@ -32,6 +32,8 @@ import io.flaredb.proto.pd.ListSchedulersResponse;
 import io.flaredb.proto.pd.ListStoresRequest;
 import io.flaredb.proto.pd.ListStoresResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.RecoverRegionsRequest;
+import io.flaredb.proto.pd.RecoverRegionsResponse;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.RegionRoute;
@@ -78,6 +80,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     /** Well below gRPC's default message limit of 4 MiB. */
     private static final int MAX_PAGE_BYTES = 1024 * 1024;
 
+    private static final int MAX_RECOVERY_CALLS = 4;
     private static final int MAX_PAGE_STORES = 256;
 
     /** The largest valid write is a bootstrap request with 1 MiB of split keys. */
@@ -86,6 +89,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     private static final int MAX_QUEUED_BYTES = 16 * 1024 * 1024;
 
     private final Semaphore queueBytes = new Semaphore(MAX_QUEUED_BYTES);
+    private final Semaphore recoveryCalls = new Semaphore(MAX_RECOVERY_CALLS);
     private final PdNode node;
     private final MembershipService membership;
     private final MetadataWriteExecutor writes = new MetadataWriteExecutor();
@@ -268,6 +272,34 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                     driver.removeStore(request.getStoreId());
                     return RemoveStoreResponse.getDefaultInstance();
                 });
+    }
+
+    /** Runs on its own thread, because heartbeats must not wait while it queries the stores. */
+    @Override
+    public void recoverRegions(
+            RecoverRegionsRequest request, StreamObserver<RecoverRegionsResponse> observer) {
+        ServerCallStreamObserver<RecoverRegionsResponse> call = cancellable(observer);
+        if (!recoveryCalls.tryAcquire()) {
+            call.onError(
+                    Status.RESOURCE_EXHAUSTED
+                            .withDescription("too many recoveries are in progress; retry later")
+                            .asRuntimeException());
+            return;
+        }
+        Thread.ofVirtual()
+                .name("recover-regions")
+                .start(() ->
+                        complete(
+                                call,
+                                () -> {
+                                    try {
+                                        return node.confirmLeadership()
+                                                .join()
+                                                .recoverRegions(request);
+                                    } finally {
+                                        recoveryCalls.release();
+                                    }
+                                }));
     }
 
     @Override

@@ -8,7 +8,6 @@ import io.flaredb.shaded.jraft.conf.ConfigurationManager;
 import io.flaredb.shaded.jraft.entity.EnumOutter.EntryType;
 import io.flaredb.shaded.jraft.entity.LogEntry;
 import io.flaredb.shaded.jraft.entity.PeerId;
-import io.flaredb.shaded.jraft.entity.codec.LogEntryDecoder;
 import io.flaredb.shaded.jraft.entity.codec.LogEntryEncoder;
 import io.flaredb.shaded.jraft.entity.codec.v2.V2Decoder;
 import io.flaredb.shaded.jraft.entity.codec.v2.V2Encoder;
@@ -32,7 +31,6 @@ public final class EngineLogStorage implements LogStorage {
     private final Consumer<Throwable> onFatal;
     private final EntryCache cache = new EntryCache(this::read);
     private final LogEntryEncoder encoder = V2Encoder.INSTANCE;
-    private final LogEntryDecoder decoder = V2Decoder.INSTANCE;
 
     public EngineLogStorage(RaftLog log, Consumer<Throwable> onFatal) {
         this.log = log;
@@ -97,10 +95,10 @@ public final class EngineLogStorage implements LogStorage {
     }
 
     /** JRaft's decoder returns null or throws for invalid bytes, and null would mean "absent". */
-    private LogEntry decode(long index, byte[] stored) {
+    static LogEntry decode(long index, byte[] stored) {
         RuntimeException cause = null;
         try {
-            LogEntry entry = decoder.decode(stored);
+            LogEntry entry = V2Decoder.INSTANCE.decode(stored);
             if (entry != null && entry.getId().getIndex() == index) {
                 checkPeers(entry.getPeers());
                 checkPeers(entry.getOldPeers());

@@ -15,6 +15,8 @@ import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.placement.StoreAddressCache;
+import io.flaredb.server.recovery.BanDetector;
+import io.flaredb.server.recovery.RegionRecoverer;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.MembershipVerifier;
 import io.flaredb.server.region.PeerRegistry;
@@ -69,6 +71,8 @@ public final class HeartbeatTask implements Runnable {
     private final PeerRegistry regions;
     private final ConfChangeCoordinator confChanges;
     private final MembershipVerifier verifier;
+    private final RegionRecoverer recoverer;
+    private final BanDetector banDetector;
     private final FullDiskHandler fullDiskHandler;
     private final StepRunner steps;
     private final BooleanSupplier isStalled;
@@ -110,6 +114,8 @@ public final class HeartbeatTask implements Runnable {
             MembershipVerifier verifier,
             Runnable triggerHeartbeat,
             BooleanSupplier isStalled,
+            RegionRecoverer recoverer,
+            BanDetector banDetector,
             Duration sessionTtl,
             TimeSource clock,
             Consumer<Throwable> onFatal) {
@@ -126,6 +132,8 @@ public final class HeartbeatTask implements Runnable {
         this.verifier = verifier;
         this.steps = new StepRunner(confChanges, triggerHeartbeat);
         this.isStalled = isStalled;
+        this.recoverer = recoverer;
+        this.banDetector = banDetector;
         this.fullDiskHandler =
                 new FullDiskHandler(engine.replicas().diskSpace(), regions, confChanges);
         this.sessionTtl = sessionTtl;
@@ -141,6 +149,7 @@ public final class HeartbeatTask implements Runnable {
             throw e;
         }
         fullDiskHandler.check();
+        banDetector.check();
         startMaintenanceIfDue();
         // Compact only if that frees enough space, because lagging followers would then need a
         // snapshot.
@@ -250,6 +259,8 @@ public final class HeartbeatTask implements Runnable {
             confChanges.setConfiguredReplicas(response.getReplicas());
             verifier.setDecommissioning(
                     response.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_ACTIVE);
+            banDetector.setLostStores(response.getLostStoreIdsList());
+            recoverer.start(response.getRecoveriesList());
         } catch (PdException e) {
             if (e.isAddressTaken()) {
                 onFatal.accept(e);

@@ -6,6 +6,8 @@ import io.flaredb.proto.region.CreateReplicaRequest;
 import io.flaredb.proto.region.DestroyReplicaRequest;
 import io.flaredb.proto.region.FlareRegionGrpc;
 import io.flaredb.proto.region.FlareRegionGrpc.FlareRegionBlockingStub;
+import io.flaredb.proto.region.FlareStoreGrpc;
+import io.flaredb.proto.region.GetLostStoresRequest;
 import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.rpc.HostAndPort;
@@ -17,6 +19,7 @@ import io.grpc.ChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.ToLongFunction;
@@ -88,6 +91,25 @@ public record GrpcStoreAdminClient(
                 stub ->
                         stub.withDeadlineAfter(QUERY_TIMEOUT_SECONDS, TimeUnit.SECONDS)
                                 .getMembership(request));
+    }
+
+    /** Returns the banned stores that another store knows, or none if it has no cached address. */
+    public List<Long> lostStores(long storeId) {
+        if (stores.of(storeId) == null) {
+            return List.of();
+        }
+        GetLostStoresRequest request =
+                GetLostStoresRequest.newBuilder()
+                        .setClusterId(clusterId)
+                        .setStoreId(storeId)
+                        .build();
+        return call(
+                storeId,
+                stub ->
+                        FlareStoreGrpc.newBlockingStub(stub.getChannel())
+                                .withDeadlineAfter(QUERY_TIMEOUT_SECONDS, TimeUnit.SECONDS)
+                                .getLostStores(request)
+                                .getStoreIdsList());
     }
 
     private @Nullable HostAndPort addressOf(long storeId) {

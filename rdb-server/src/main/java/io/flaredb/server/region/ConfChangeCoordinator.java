@@ -452,7 +452,8 @@ public final class ConfChangeCoordinator {
                 region.group().members().voters().stream().map(PeerRegistry::protoPeer).toList();
         boolean synced =
                 hasSamePeers(members, descriptor.getPeersList()) && !region.isMembershipAssumed();
-        if (members.isEmpty() || synced) {
+        // A descriptor without the leader would make the leader delete its replica.
+        if (!members.contains(region.self()) || synced) {
             return;
         }
         RegionEpoch epoch = descriptor.getEpoch();

@@ -230,8 +230,55 @@ public final class PeerRegistry {
         start(created);
     }
 
+    /**
+     * Replaces a region's replica with the only peer of a new descriptor, for an unsafe recovery.
+     * The descriptor is stored last, so an interrupted call leaves the old peer and can be
+     * repeated.
+     *
+     * @param source the replica whose data and log the new peer takes over, or null to start empty
+     * @param extendLog prepares the log for the new peer, while no replica of the region is running
+     * @throws ChangeRejectedException if the store is not running or the source is not usable
+     */
+    public synchronized void reinstate(
+            Region descriptor, @Nullable Peer source, Runnable extendLog) {
+        checkRunning();
+        Peer self = descriptor.getPeers(0);
+        RegionPeer recovered = peer(descriptor, self);
+        validate(recovered);
+        RegionPeer existing = peers.get(recovered.id());
+        if (source == null) {
+            if (existing != null) {
+                destroy(existing);
+            }
+            extendLog.run();
+        } else if (existing != null && existing.self().equals(source)) {
+            stopAndRun(existing, extendLog);
+        } else {
+            throw new ChangeRejectedException(
+                    "this store does not have peer " + Long.toUnsignedString(source.getId()), null);
+        }
+        FailPoint.RECOVERY_LOGGED.reached();
+        engine.putRegion(recovered.id(), descriptor.toByteArray());
+        FailPoint.RECOVERY_STORED.reached();
+        start(recovered);
+    }
+
+    /** Stops a replica and edits its log. Restarts the replica if that fails. */
+    private void stopAndRun(RegionPeer replica, Runnable edit) {
+        replica.remove();
+        try {
+            if (engine.replicas().isInstalling(replica.id())) {
+                throw new ChangeRejectedException("the replica has an incomplete snapshot", null);
+            }
+            edit.run();
+        } catch (RuntimeException e) {
+            start(peer(replica.descriptor(), replica.self()));
+            throw e;
+        }
+    }
+
     /** Rejects a request while the registry may not contain all stored replicas. */
-    synchronized void checkRunning() {
+    public synchronized void checkRunning() {
         if (!running) {
             throw new ChangeRejectedException("this store is starting or stopping", null);
         }
@@ -382,11 +429,13 @@ public final class PeerRegistry {
         checksumWorker.close();
     }
 
-    static io.flaredb.raft.RaftPeer raftPeer(Peer peer) {
+    /** Converts a peer to its Raft identity. */
+    public static io.flaredb.raft.RaftPeer raftPeer(Peer peer) {
         return new io.flaredb.raft.RaftPeer(peer.getStoreId(), peer.getId());
     }
 
-    static Peer protoPeer(io.flaredb.raft.RaftPeer peer) {
+    /** Converts a Raft identity to a peer. */
+    public static Peer protoPeer(io.flaredb.raft.RaftPeer peer) {
         return Peer.newBuilder().setId(peer.peerId()).setStoreId(peer.storeId()).build();
     }
 

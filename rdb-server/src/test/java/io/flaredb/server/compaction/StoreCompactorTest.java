@@ -101,7 +101,7 @@ class StoreCompactorTest {
 
     private static Status.Code compact(StoreNode node, long clusterId, long storeId) {
         CompletableFuture<Status.Code> code = new CompletableFuture<>();
-        new StoreService(node.identity(), node.compactor())
+        new StoreService(node.identity(), node.compactor(), node.recoverer(), node.banDetector())
                 .compact(
                         CompactRequest.newBuilder()
                                 .setClusterId(clusterId)

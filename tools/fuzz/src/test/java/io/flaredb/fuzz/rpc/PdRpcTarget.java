@@ -98,12 +98,25 @@ public final class PdRpcTarget extends RpcTarget {
 
     @Override
     void call(MethodDescriptor<?, ?> method, List<byte[]> requests) {
-        checkedCall(method, requests);
         var stub =
                 PlacementDriverGrpc.newBlockingStub(client().channel()).withDeadlineAfter(TIMEOUT);
+        // A recovery queries the registered stores, whose addresses the fuzzer may have chosen.
+        if (!method.getFullMethodName().endsWith("/RecoverRegions")
+                || hasOnlyLoopbackStores(stub)) {
+            checkedCall(method, requests);
+        }
+        stub = stub.withDeadlineAfter(TIMEOUT);
         stub.getTso(GetTsoRequest.newBuilder().setCount(1).build());
         stub.listStores(ListStoresRequest.newBuilder().setClusterId(CLUSTER_ID).build());
         stub.scanRegions(
                 ScanRegionsRequest.newBuilder().setClusterId(CLUSTER_ID).setLimit(100).build());
+    }
+
+    private static boolean hasOnlyLoopbackStores(
+            PlacementDriverGrpc.PlacementDriverBlockingStub stub) {
+        var page = stub.listStores(ListStoresRequest.newBuilder().setClusterId(CLUSTER_ID).build());
+        return page.getNextStoreId() == 0
+                && page.getStoresList().stream()
+                        .allMatch(store -> store.getStore().getAddress().startsWith("127.0.0.1:"));
     }
 }

@@ -1,0 +1,151 @@
+package io.flaredb.cli.admin;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.Table;
+import io.flaredb.cli.output.Uint64;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.admin.RecoveryPlan;
+import io.flaredb.client.admin.RecoveryPlan.RegionPlan;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** Implements {@code flaredb recover regions}, which plans or runs an unsafe recovery. */
+@Command(
+        name = "regions",
+        description = "Make regions that have lost their majority writable again.",
+        footer =
+                "%nEach such region continues from its most advanced surviving replica, so acknowledged writes may be lost. The lost stores are removed and can never rejoin. Without --confirm, the command only prints the plan. It can be repeated after an interruption. The default timeout is 5m.")
+final class RecoverRegionsCommand extends ClientCommand {
+    @Option(
+            names = "--lost-stores",
+            required = true,
+            split = ",",
+            paramLabel = "STORE",
+            converter = Converters.Unsigned64.class,
+            description = "The IDs of all stores that are permanently lost.")
+    private List<Long> lostStores;
+
+    @Option(
+            names = "--recreate-empty",
+            description = "Recreate regions that have no surviving replica, without their data.")
+    private boolean recreateEmpty;
+
+    @Option(names = "--confirm", description = "Execute the plan.")
+    private boolean confirm;
+
+    record PlanJson(boolean executed, List<RegionPlanJson> regions, int degradedRegions) {}
+
+    record RegionPlanJson(
+            Uint64 id,
+            Bytes startKey,
+            Bytes endKey,
+            Uint64 store,
+            boolean keepsData,
+            long lastLogIndex,
+            long knownAppliedIndex) {}
+
+    @Override
+    protected Duration defaultTimeout() {
+        return Duration.ofMinutes(5);
+    }
+
+    @Override
+    protected ExitCode run(FlareDb db, Output output) {
+        Set<Long> lost = Set.copyOf(lostStores);
+        RecoveryPlan plan =
+                confirm
+                        ? db.cluster().recoverRegions(lost, recreateEmpty)
+                        : db.cluster().planRecovery(lost);
+        if (output.isJson()) {
+            output.json(
+                    new PlanJson(
+                            confirm,
+                            plan.regions().stream().map(RecoverRegionsCommand::json).toList(),
+                            plan.degradedRegions()));
+        } else {
+            printRegions(plan, output);
+            printSummary(plan, output);
+        }
+        return ExitCode.OK;
+    }
+
+    private static void printRegions(RecoveryPlan plan, Output output) {
+        if (plan.regions().isEmpty()) {
+            output.line("No region has lost its majority.");
+            return;
+        }
+        Table table = new Table("REGION", "FROM", "TO", "STORE", "DATA LOSS");
+        for (RegionPlan region : plan.regions()) {
+            table.add(
+                    List.of(
+                            Long.toUnsignedString(region.regionId()),
+                            RegionCommand.bound(region.range().startInclusive()),
+                            RegionCommand.bound(region.range().endExclusive()),
+                            Long.toUnsignedString(region.storeId()),
+                            describeLoss(region)));
+        }
+        table.lines().forEach(output::line);
+        output.line("");
+    }
+
+    private static String describeLoss(RegionPlan region) {
+        if (!region.keepsData()) {
+            return "all data: no replica survived";
+        }
+        long missing = region.knownAppliedIndex() - region.lastLogIndex();
+        return missing > 0
+                ? "at least " + missing + " log entries after index " + region.lastLogIndex()
+                : "possible: any writes after log index " + region.lastLogIndex();
+    }
+
+    private void printSummary(RecoveryPlan plan, Output output) {
+        if (plan.degradedRegions() > 0) {
+            output.line(
+                    "Regions that have lost a replica but no data: "
+                            + plan.degradedRegions()
+                            + ".");
+        }
+        String stores =
+                lostStores.stream()
+                        .distinct()
+                        .map(Long::toUnsignedString)
+                        .collect(Collectors.joining(","));
+        if (confirm) {
+            output.line(
+                    "Recovered regions: "
+                            + plan.regions().size()
+                            + ". Banned stores: "
+                            + stores
+                            + ".");
+            output.line(
+                    "Start new nodes with empty data directories to restore the replica count.");
+            return;
+        }
+        boolean needsEmpty = plan.regions().stream().anyMatch(region -> !region.keepsData());
+        output.line(
+                "Nothing was changed. Add "
+                        + (needsEmpty ? "--recreate-empty " : "")
+                        + "--confirm to execute this plan and permanently ban these stores: "
+                        + stores
+                        + ".");
+    }
+
+    private static RegionPlanJson json(RegionPlan region) {
+        return new RegionPlanJson(
+                new Uint64(region.regionId()),
+                region.range().startInclusive(),
+                region.range().endExclusive(),
+                new Uint64(region.storeId()),
+                region.keepsData(),
+                region.lastLogIndex(),
+                region.knownAppliedIndex());
+    }
+}

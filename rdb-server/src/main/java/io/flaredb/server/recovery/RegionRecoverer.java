@@ -1,0 +1,206 @@
+package io.flaredb.server.recovery;
+
+import com.google.common.collect.Iterables;
+import com.google.common.primitives.UnsignedLongs;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.RegionRecovery;
+import io.flaredb.proto.region.ReplicaState;
+import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.log.RaftLogEditor;
+import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.TimeSource;
+import io.flaredb.server.region.PeerRegistry;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ApplyState;
+import java.util.ArrayList;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Reports this store's replicas for an unsafe recovery, and executes the recoveries that the
+ * placement driver (PD) assigns to this store. Thread-safe.
+ *
+ * <p>A recovered replica gets a new peer ID. Raft messages from the region's former members name
+ * the old ID and are therefore rejected, whatever their term.
+ */
+public final class RegionRecoverer {
+    private static final Logger log = LoggerFactory.getLogger(RegionRecoverer.class);
+
+    private final StorageEngine engine;
+    private final PeerRegistry regions;
+    private final TimeSource clock;
+    private final AtomicBoolean running = new AtomicBoolean();
+    private final LogRateLimiter failureLog = new LogRateLimiter();
+
+    public RegionRecoverer(StorageEngine engine, PeerRegistry regions, TimeSource clock) {
+        this.engine = engine;
+        this.regions = regions;
+        this.clock = clock;
+    }
+
+    /**
+     * Returns the state of every replica. May block.
+     *
+     * @throws io.flaredb.server.region.ChangeRejectedException if the store is starting or stopping
+     */
+    public List<ReplicaState> replicaStates() {
+        regions.checkRunning();
+        return regions.all().stream().map(this::stateOf).toList();
+    }
+
+    private ReplicaState stateOf(RegionPeer replica) {
+        RaftLogEditor.Summary summary = new RaftLogEditor(engine, replica.id()).summarize();
+        ApplyState applied = engine.applyState(replica.id());
+        Region descriptor = replica.descriptor();
+        ReplicaState.Builder state =
+                ReplicaState.newBuilder()
+                        .setRegionId(descriptor.getId())
+                        .setPeer(replica.self())
+                        .setEpoch(descriptor.getEpoch())
+                        .addAllVoters(
+                                summary.voters().isEmpty()
+                                        ? descriptor.getPeersList()
+                                        : toProto(summary.voters()))
+                        .addAllOldVoters(toProto(summary.oldVoters()))
+                        .setTerm(summary.term())
+                        .setLastLogTerm(summary.lastTerm())
+                        .setLastLogIndex(summary.lastIndex())
+                        .setAppliedIndex(applied.appliedIndex())
+                        .setHighestVersion(
+                                UnsignedLongs.max(applied.highestVersion(), applied.versionBase()))
+                        .setInstalling(engine.replicas().isInstalling(replica.id()));
+        RaftPeer leader = replica.state().leader();
+        if (leader != null) {
+            state.setLeader(PeerRegistry.protoPeer(leader));
+        }
+        return state.build();
+    }
+
+    private static List<Peer> toProto(List<RaftPeer> peers) {
+        return peers.stream().map(PeerRegistry::protoPeer).toList();
+    }
+
+    /**
+     * Executes recoveries in the background, unless earlier ones are still running. PD repeats each
+     * recovery until it has taken effect. Never blocks.
+     */
+    public void start(List<RegionRecovery> recoveries) {
+        if (recoveries.isEmpty() || !running.compareAndSet(false, true)) {
+            return;
+        }
+        List<RegionRecovery> pending =
+                recoveries.stream().filter(recovery -> !isDone(recovery)).toList();
+        Thread.ofVirtual()
+                .name("region-recovery")
+                .start(() -> {
+                    try {
+                        pending.forEach(this::tryRecover);
+                    } finally {
+                        running.set(false);
+                    }
+                });
+    }
+
+    private boolean isDone(RegionRecovery recovery) {
+        Region planned = recovery.getRegion();
+        RegionPeer replica = regions.find(new RegionId(planned.getId()));
+        return replica != null
+                && replica.descriptor().getEpoch().getConfVersion()
+                        >= planned.getEpoch().getConfVersion();
+    }
+
+    private void tryRecover(RegionRecovery recovery) {
+        RegionId id = new RegionId(recovery.getRegion().getId());
+        try {
+            regions.reinstate(
+                    recovery.getRegion(),
+                    recovery.hasSource() ? recovery.getSource() : null,
+                    () -> extendLog(id, recovery));
+            log.warn(
+                    "region {}: unsafe recovery made this store the only replica{}; new versions are above {}",
+                    id,
+                    recovery.hasSource() ? "" : ", without data",
+                    Long.toUnsignedString(recovery.getVersionBase()));
+        } catch (RuntimeException e) {
+            if (failureLog.isDue()) {
+                log.warn(
+                        "region {}: unsafe recovery failed and will be retried: {}",
+                        id,
+                        e.getMessage());
+            }
+        }
+    }
+
+    /**
+     * Appends the entries that separate the recovered region from its lost history.
+     *
+     * <p>The unapplied entries are kept, because they may have been acknowledged. But a later
+     * leader may also have replaced them, and assigned the same versions to other values. The keys
+     * that they write therefore get new versions. Their deduplication records contain the same
+     * doubtful versions, and those of lost writes are missing, so all sessions expire.
+     */
+    private void extendLog(RegionId id, RegionRecovery recovery) {
+        RaftLogEditor editor = new RaftLogEditor(engine, id);
+        Set<Bytes> doubtful = new LinkedHashSet<>();
+        editor.forEachUnapplied(
+                entry -> casKeysWrittenBy(RaftCommandCodec.decode(entry)).forEach(doubtful::add));
+
+        List<RaftCommand> commands = new ArrayList<>();
+        commands.add(new RaftCommand.RaiseVersionBase(recovery.getVersionBase()));
+        for (List<Bytes> keys : Iterables.partition(doubtful, RaftCommand.RenewVersions.MAX_KEYS)) {
+            commands.add(new RaftCommand.RenewVersions(keys));
+        }
+        commands.add(new RaftCommand.ExpireAllSessions(clock.currentTimeMillis()));
+        editor.forceSingleVoter(
+                PeerRegistry.raftPeer(recovery.getRegion().getPeers(0)),
+                recovery.getTerm(),
+                commands.stream().map(RaftCommandCodec::encode).toList());
+    }
+
+    private static Stream<Bytes> casKeysWrittenBy(RaftCommand entry) {
+        return switch (entry) {
+            case RaftCommand.Write write -> casKeysWrittenBy(write.command());
+            case RaftCommand.IdempotentWrite write -> casKeysWrittenBy(write.command());
+            case RaftCommand.Batch(var parts) ->
+                    parts.stream().flatMap(RegionRecoverer::casKeysWrittenBy);
+            case RaftCommand.RenewVersions(var keys) -> keys.stream();
+            case RaftCommand.ResolveWrite _,
+                    RaftCommand.ExpireSessions _,
+                    RaftCommand.ExpireAllSessions _,
+                    RaftCommand.RaiseVersionBase _,
+                    RaftCommand.UpdateRegion _,
+                    RaftCommand.ComputeHash _ ->
+                    Stream.empty();
+        };
+    }
+
+    private static Stream<Bytes> casKeysWrittenBy(Command command) {
+        return switch (command) {
+            case Command.CasPut put -> Stream.of(put.key());
+            case Command.CasIncrement increment -> Stream.of(increment.key());
+            case Command.CompareAndSwap swap -> Stream.of(swap.key());
+            case Command.CasBatch(var steps) ->
+                    steps.stream().filter(CasStep.Swap.class::isInstance).map(CasStep::key);
+            case Command.CompareAndDelete _,
+                    Command.CasDeleteRange _,
+                    Command.RawPut _,
+                    Command.RawPutAll _,
+                    Command.RawDelete _,
+                    Command.RawDeleteRange _ ->
+                    Stream.empty();
+        };
+    }
+}
