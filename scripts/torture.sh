@@ -10,7 +10,7 @@
 #                    and operations
 #   --minutes M      duration of the load and faults (default 6); M times --rate must not exceed 41,666
 #   --faults LIST    faults to inject (default all): FAULTS
-#   --servers N      number of servers, and of replicas per region: 3 to 5 (default 3)
+#   --servers N      number of replicas per region: 3 to 5 (default 3); the cluster has one more node
 #   --regions N      number of regions: 1 to 9 (default 4)
 #   --clients N      number of clients, each with its own connections and four threads: 1 to 16
 #                    (default 4)
@@ -28,7 +28,7 @@
 #   4  no violation was found, but the check of some keys was inconclusive
 set -euo pipefail
 
-known_faults="kill pause power partition clock disk-full io-error flip transfer membership snapshot pd"
+known_faults="kill pause power partition clock disk-full io-error flip transfer membership snapshot compact pd lose decommission"
 seed=$(($(date +%s%N) / 1000)) minutes=6 faults=all servers=3 regions=4 clients=4 rate=400 reads= report=
 
 usage() {

@@ -60,7 +60,7 @@ public final class TimestampLoad implements AutoCloseable {
                 report.addViolation(Kind.WRONG_TIMESTAMP, range + " was issued after " + before);
             }
         } catch (UnavailableException e) {
-            // The PD is down or overloaded. A failed request violates no guarantee.
+            report.rejected(e); // a failed request violates no guarantee
         }
     }
 

@@ -102,6 +102,11 @@ public final class FlareProcess implements AutoCloseable {
         return readyLine().orElseThrow();
     }
 
+    /** Returns whether the process has printed its ready line. */
+    public boolean isReady() {
+        return readyLine().isPresent();
+    }
+
     /** Returns true once the process is ready, or false if it exits first. */
     public boolean awaitReadyOrExit() {
         await("ready line of " + this)

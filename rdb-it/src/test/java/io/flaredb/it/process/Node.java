@@ -63,6 +63,11 @@ public final class Node implements AutoCloseable {
         return Optional.of(recordExit(running().awaitExit()));
     }
 
+    /** Returns whether {@link #awaitReady} would return immediately. */
+    public boolean isReadyOrExited() {
+        return running().isReady() || !running().isAlive();
+    }
+
     /** Kills the process with SIGKILL. The process may be paused or may already have exited. */
     public void kill() {
         FlareProcess killed = running();

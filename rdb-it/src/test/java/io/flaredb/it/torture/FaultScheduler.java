@@ -20,9 +20,9 @@ import org.awaitility.core.ConditionTimeoutException;
 /** Injects faults in rounds and requires the cluster to recover after each round. */
 final class FaultScheduler {
     /** Long enough for a busy machine. */
-    private static final Duration PROGRESS_WITHOUT_PD = Duration.ofSeconds(30);
+    private static final Duration FAILOVER_TIMEOUT = Duration.ofSeconds(30);
 
-    private static final int WRITES_WITHOUT_PD = 3;
+    private static final int OPERATIONS_AFTER_FAILOVER = 3;
 
     private final TortureCluster cluster;
     private final FaultPlan plan;
@@ -69,8 +69,11 @@ final class FaultScheduler {
         if (!active.stream().allMatch(each -> each.fault().isInstantaneous())) {
             Pacer.sleep(round.duration());
         }
-        if (round.faults().equals(List.of(FaultType.PD))) {
-            requireProgressWithoutPd();
+        // A node with corrupt data may exit at any time, and would be a second faulty node.
+        if (round.faults().size() == 1
+                && round.faults().getFirst().affectsOneNode()
+                && cluster.corruptServer().isEmpty()) {
+            requireFailover();
         }
         for (ActiveFault each : active) {
             runOrReport(each.of(), "heal", () -> each.fault().heal(cluster));
@@ -105,25 +108,31 @@ final class FaultScheduler {
         }
     }
 
-    /** Clients with cached routes must not depend on the PD. */
-    private void requireProgressWithoutPd() {
+    /** All regions and the timestamp oracle must work while one node is faulty. */
+    private void requireFailover() {
         List<Long> before = acknowledged();
         try {
-            await().atMost(PROGRESS_WITHOUT_PD)
+            await().atMost(FAILOVER_TIMEOUT)
                     .until(() -> {
                         List<Long> now = acknowledged();
                         return IntStream.range(0, now.size())
-                                .allMatch(i -> now.get(i) >= before.get(i) + WRITES_WITHOUT_PD);
+                                .allMatch(i ->
+                                        now.get(i) >= before.get(i) + OPERATIONS_AFTER_FAILOVER);
                     });
         } catch (ConditionTimeoutException e) {
             problems.report(
-                    ProblemLog.Kind.NEEDED_PD,
-                    "acknowledged writes per region were %s when the PD went down and %s after %d s"
-                            .formatted(before, acknowledged(), PROGRESS_WITHOUT_PD.toSeconds()));
+                    ProblemLog.Kind.NO_FAILOVER,
+                    "the writes per region and the timestamps were %s during the fault and %s after %d s"
+                            .formatted(before, acknowledged(), FAILOVER_TIMEOUT.toSeconds()));
         }
     }
 
     private List<Long> acknowledged() {
-        return IntStream.range(0, cluster.regions()).mapToObj(stats::writesAcknowledgedIn).toList();
+        List<Long> counts = new ArrayList<>();
+        IntStream.range(0, cluster.regions())
+                .mapToObj(stats::writesAcknowledgedIn)
+                .forEach(counts::add);
+        counts.add(stats.of(OperationStats.Kind.TIMESTAMPS, OperationStats.Outcome.ACKNOWLEDGED));
+        return counts;
     }
 }

@@ -5,25 +5,36 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
+import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.it.cluster.ReplicaInspector;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.torture.cluster.Machine;
+import io.flaredb.it.torture.cluster.PdGroup;
 import io.flaredb.it.torture.cluster.TortureCluster;
 import io.flaredb.it.torture.verdict.ProblemLog;
 import io.flaredb.it.torture.verdict.ProblemLog.Kind;
 import io.flaredb.it.torture.workload.KeyPool;
+import io.flaredb.proto.pd.PdMember;
 import java.time.Duration;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Locale;
+import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Collectors;
 import org.awaitility.core.ConditionTimeoutException;
 
 /**
- * Repairs the cluster as an operator would after the faults are healed, and waits until it is
- * healthy: every region has all its replicas, and their checksums match.
+ * Restarts stopped nodes after the faults are healed, and waits until the cluster is healthy: the
+ * PD has all its members, every region has all its replicas, and their checksums match.
+ *
+ * <p>A lost or decommissioned node returns with an empty data directory, but only after the cluster
+ * is healthy without it.
  */
 final class Recovery {
-    /** A lost server is replaced after 10 s. The rest allows for a busy machine. */
+    /** A repair starts after 12 s. The rest allows for a busy machine. */
     private static final Duration DEADLINE = Duration.ofMinutes(4);
 
     /** How long a server with corrupt data may delay the recovery before it is wiped. */
@@ -37,6 +48,7 @@ final class Recovery {
     private final TortureCluster cluster;
     private final ProblemLog problems;
     private final Timeline timeline;
+    private final Set<Machine> starting = new LinkedHashSet<>();
     private final AtomicReference<List<String>> lastObstacles = new AtomicReference<>(List.of());
 
     /** The cluster did not recover, so the run stops injecting faults. */
@@ -69,7 +81,7 @@ final class Recovery {
             // If the start of a process timed out, the message names the process.
             throw notRecovered(Kind.NOT_RECOVERED, lastObstacles.get() + "; " + e.getMessage());
         }
-        cluster.machines().forEach(Machine::markRecovered);
+        cluster.servers().forEach(Machine::markRecovered);
         timeline.log("recovered after %.1f s".formatted((timeline.nanos() - fromNanos) / 1e9));
     }
 
@@ -104,34 +116,93 @@ final class Recovery {
     private boolean isHealthy(long fromNanos) throws NotRecoveredException {
         checkExits();
         if (timeline.nanos() - fromNanos > CORRUPT_SERVER_TIMEOUT.toNanos()) {
-            cluster.machines().stream()
+            cluster.servers().stream()
                     .filter(Machine::hasCorruptData)
                     .forEach(machine -> {
                         timeline.log(machine + " has corrupt data and did not recover; wiping it");
                         machine.wipe();
+                        starting.remove(machine);
                     });
         }
-        start(List.of(cluster.pd()));
-        start(cluster.servers());
+        if (!startStoppedNodes()) {
+            lastObstacles.set(List.of(starting + " did not become ready"));
+            return false;
+        }
         try {
-            cluster.placement().repair(cluster.replicas());
+            cluster.placement().removeSurplus(cluster.replicas());
+            List<PdMember> members = cluster.pd().members();
+            if (!cluster.pd().isComplete(members)) {
+                lastObstacles.set(List.of("the PD is incomplete; its members are " + members));
+                return false;
+            }
+            return ReplicaInspector.areConsistent(
+                            cluster.operator(), cluster.replicas(), lastObstacles)
+                    && replaceDepartedNodes(members);
         } catch (FlareDbException e) {
             lastObstacles.set(List.of(e.toString()));
             return false;
         }
-        return ReplicaInspector.areConsistent(
-                cluster.operator(), cluster.replicas(), lastObstacles);
     }
 
-    private void start(List<Machine> machines) throws NotRecoveredException {
-        List<Machine> down = machines.stream().filter(each -> !each.isStarted()).toList();
-        down.forEach(machine -> machine.node().launch());
-        for (Machine machine : down) {
-            Optional<ProcessResult> result = machine.node().awaitReady();
-            if (result.isPresent()) {
-                handleFailedStart(machine, exitReason(result.get()));
+    /**
+     * Returns whether all nodes except a lost one are ready. It does not block, because a node
+     * becomes ready only with a PD quorum, which may need another node to be restarted.
+     */
+    private boolean startStoppedNodes() throws NotRecoveredException {
+        boolean ready = true;
+        for (Machine machine : cluster.servers()) {
+            if (starting.contains(machine) && machine.node().isReadyOrExited()) {
+                starting.remove(machine);
+                Optional<ProcessResult> result = machine.node().awaitReady();
+                if (result.isPresent()) {
+                    handleFailedStart(machine, exitReason(result.get()));
+                }
             }
+            if (!machine.isStarted() && !machine.isLost()) {
+                machine.node().launch();
+                starting.add(machine);
+            }
+            ready &= !starting.contains(machine);
         }
+        return ready;
+    }
+
+    /**
+     * Prepares lost and decommissioned nodes to return as new nodes, once the cluster no longer
+     * uses them.
+     *
+     * @return whether there are no such nodes
+     */
+    private boolean replaceDepartedNodes(List<PdMember> members) {
+        Map<Long, StoreInfo.Lifecycle> lifecycles =
+                cluster.operator().cluster().stores().stream()
+                        .collect(Collectors.toMap(StoreInfo::id, StoreInfo::lifecycle));
+        for (Machine machine : cluster.servers()) {
+            long store = machine.node().storeId();
+            StoreInfo.Lifecycle lifecycle = lifecycles.get(store);
+            if (!machine.isLost() && lifecycle == StoreInfo.Lifecycle.ACTIVE) {
+                continue;
+            }
+            String state =
+                    machine.isLost() ? "lost" : String.valueOf(lifecycle).toLowerCase(Locale.ROOT);
+            boolean inUse =
+                    PdGroup.includes(members, machine)
+                            || cluster.placement().regions().stream()
+                                    .anyMatch(region -> region.peerStoreIds().contains(store));
+            if (inUse || !(machine.isLost() || lifecycle == StoreInfo.Lifecycle.DECOMMISSIONED)) {
+                lastObstacles.set(List.of(machine + " is " + state + " but still in use"));
+            } else {
+                timeline.log(
+                        machine
+                                + " is "
+                                + state
+                                + " and no longer in use; it returns as a new node");
+                machine.wipe();
+                machine.setLost(false);
+            }
+            return false;
+        }
+        return true;
     }
 
     /** Wipes a server that fails to start on corrupt data. The other replicas have the data. */
@@ -146,7 +217,9 @@ final class Recovery {
 
     /** Reports processes that exited unexpectedly. Call this before stopping any process. */
     void checkExits() {
-        cluster.machines().forEach(this::checkExit);
+        cluster.servers().stream()
+                .filter(machine -> !starting.contains(machine))
+                .forEach(this::checkExit);
     }
 
     private void checkExit(Machine machine) {

@@ -61,7 +61,7 @@ public final class Torture {
     static final Pattern RESULT =
             Pattern.compile("report\\.md|availability\\.png|r\\d+-[cw]\\d+-\\d\\.history");
 
-    private static final Pattern LOG = Pattern.compile("(pd|server-\\d+)\\.log");
+    private static final Pattern LOG = Pattern.compile("node-\\d+\\.log");
 
     private static final int TIMESTAMP_CLIENTS = 3;
     private static final Duration MIN_CHECK_TIME = Duration.ofMinutes(1);

@@ -14,7 +14,7 @@ import java.util.SplittableRandom;
  *
  * @param seed determines the faults and each thread's operations, but not their interleaving
  * @param duration length of the workload, excluding start, final recovery and checks
- * @param servers 3 to 5; also the number of replicas per region
+ * @param servers the number of replicas per region, 3 to 5; the cluster has one more node
  * @param regions 1 to 9
  * @param clients 1 to 16, each with its own connections
  * @param rate maximum operations per second of all clients together

@@ -50,7 +50,7 @@ record TortureReport(
                         + " resolved=%d"
                         + " timestamps=%d faults=%s snapshots=%d keys=%d range-deletes=%d violations=%d lost=%d doubled=%d"
                         + " reused-versions=%d repeated-timestamps=%d undecided=%d replicas=%s"
-                        + " needed-pd=%d unexpected=%d longest-gap-ms=%d verdict=%s")
+                        + " no-failover=%d unexpected=%d longest-gap-ms=%d verdict=%s")
                 .formatted(
                         options.seed(),
                         options.duration().toMinutes(),
@@ -71,7 +71,7 @@ record TortureReport(
                         problems.count(Kind.REPEATED_TIMESTAMP),
                         verdicts.undecided().size(),
                         replicas(),
-                        problems.count(Kind.NEEDED_PD),
+                        problems.count(Kind.NO_FAILOVER),
                         problems.count(Kind.UNEXPECTED_ERROR)
                                 + problems.count(Kind.UNEXPECTED_EXIT),
                         stats.longestGapMillis(),

@@ -16,7 +16,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.random.RandomGenerator;
 
 /**
- * A PD or server process together with its fault-injectable hardware.
+ * A node process together with its fault-injectable hardware.
  *
  * <p>Confined to the main thread of the run, except for {@link #hasCorruptData}.
  */
@@ -27,6 +27,7 @@ public final class Machine implements AutoCloseable {
     private final List<Path> corruptFiles = new CopyOnWriteArrayList<>();
     private volatile boolean justCorrupted; // like damaged, also read by workload threads
     private boolean mayExit;
+    private boolean lost;
 
     /** The fault injectors of a machine. Each is present only if the run uses its fault type. */
     record Hardware(
@@ -72,11 +73,15 @@ public final class Machine implements AutoCloseable {
         return hardware.clock().orElseThrow();
     }
 
+    public boolean hasFakeClock() {
+        return hardware.clock().isPresent();
+    }
+
     public DiskErrors diskErrors() {
         return hardware.diskErrors().orElseThrow();
     }
 
-    /** Returns the size-limited disk. Only servers have one. */
+    /** Returns the size-limited disk. */
     public SmallDisk disk() {
         return hardware.disk().orElseThrow();
     }
@@ -110,6 +115,19 @@ public final class Machine implements AutoCloseable {
         node.wipe();
         corruptFiles.clear(); // new files may reuse the names
         justCorrupted = false;
+    }
+
+    /** Sets whether the machine must stay down until the cluster has repaired itself without it. */
+    public void setLost(boolean value) {
+        lost = value;
+    }
+
+    public boolean isLost() {
+        return lost;
+    }
+
+    public String address() {
+        return node.spec().address();
     }
 
     public void markRecovered() {

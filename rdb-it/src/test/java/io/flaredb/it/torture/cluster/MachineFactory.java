@@ -7,6 +7,7 @@ import io.flaredb.it.fault.SyncWatch;
 import io.flaredb.it.fault.VirtualNetwork;
 import io.flaredb.it.process.Node;
 import io.flaredb.it.process.NodeSpec;
+import io.flaredb.it.process.PortAllocator;
 import io.flaredb.it.torture.Torture;
 import io.flaredb.it.torture.TortureOptions;
 import io.flaredb.it.torture.cluster.Machine.Hardware;
@@ -18,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /** Creates machines with the fault injectors that the selected fault types need. */
@@ -40,6 +42,7 @@ final class MachineFactory implements AutoCloseable {
     private final Path directory;
     private final Path logs;
     private final Set<FaultType> faults;
+    private final List<String> addresses;
     private final @Nullable VirtualNetwork network; // null if all processes use loopback
 
     /**
@@ -52,32 +55,31 @@ final class MachineFactory implements AutoCloseable {
         this.directory = directory;
         this.logs = options.report().resolve(Torture.LOGS);
         this.faults = options.faults();
-        this.network =
+        VirtualNetwork created =
                 faults.contains(FaultType.PARTITION) ? VirtualNetwork.create(machines) : null;
-    }
-
-    Machine pd(int number) throws IOException {
-        return machine(number, "pd", List.of("pd"), Optional.empty());
+        this.network = created;
+        this.addresses =
+                IntStream.range(0, machines)
+                        .mapToObj(i ->
+                                created == null
+                                        ? PortAllocator.address()
+                                        : created.host(i) + ":" + PORT)
+                        .toList();
     }
 
     /**
-     * Creates a stopped server.
+     * Creates a stopped node.
      *
      * @param number unique index, from 0
      * @param arguments command line for {@code flaredb}
      */
-    Machine server(int number, List<String> arguments) throws IOException {
-        String name = "server-" + number;
+    Machine node(int number, List<String> arguments) throws IOException {
+        String name = "node-" + number;
         Optional<SmallDisk> disk =
                 faults.contains(FaultType.DISK_FULL)
                         ? Optional.of(SmallDisk.mount(directory.resolve(name), DISK_MIB))
                         : Optional.empty();
-        return machine(number, name, arguments, disk);
-    }
 
-    private Machine machine(
-            int number, String name, List<String> arguments, Optional<SmallDisk> disk)
-            throws IOException {
         // Keep preload libraries and control files off the disk that fails.
         Path tools = Files.createDirectories(directory.resolve(name + ".tools"));
         Path data = disk.map(SmallDisk::mountPoint).orElse(directory).resolve(name);
@@ -102,15 +104,22 @@ final class MachineFactory implements AutoCloseable {
                 number, new Node(name, place, arguments, logs.resolve(name + ".log")), hardware);
     }
 
+    /** Returns the address of the machine with this index. */
+    String address(int number) {
+        return addresses.get(number);
+    }
+
     private NodeSpec place(int number, Path data) {
-        return network == null
-                ? NodeSpec.local(data)
-                : NodeSpec.at(
-                        data, network.host(number) + ":" + PORT, network.commandPrefix(number));
+        return NodeSpec.at(
+                data, address(number), network == null ? List.of() : network.commandPrefix(number));
     }
 
     private static NodeSpec with(NodeSpec place, Optional<Map<String, String>> environment) {
         return environment.map(place::with).orElse(place);
+    }
+
+    boolean hasNetwork() {
+        return network != null;
     }
 
     VirtualNetwork network() {

@@ -1,13 +1,19 @@
 package io.flaredb.it.torture.cluster;
 
 import io.flaredb.client.FlareDb;
-import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.RegionInfo;
+import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 
-/** Inspects and repairs the placement of replicas, as an operator would. */
+/** Inspects the placement of replicas, and removes the replicas that faults have added. */
 public final class ReplicaPlacement {
+    /** A scheduler's move also adds a replica, but removes another within this time. */
+    private static final Duration MOVE_TIME = Duration.ofSeconds(5);
+
+    private final Map<Long, Long> surplusSinceNanos = new HashMap<>(); // by region ID
     private final FlareDb operator;
     private final List<Machine> servers;
 
@@ -35,36 +41,24 @@ public final class ReplicaPlacement {
     }
 
     /**
-     * Moves each region one step toward the given number of replicas, where that is possible now.
+     * Removes one follower from each region that has too many replicas, all of them on running
+     * stores. The schedulers keep such replicas, because an operator has added them. Every other
+     * repair is left to the schedulers.
      */
-    public void repair(int replicas) {
+    public void removeSurplus(int replicas) {
+        long now = System.nanoTime();
         for (RegionInfo region : regions()) {
-            int peers = region.peerStoreIds().size();
-            try {
-                if (peers > replicas) {
-                    operator.cluster().removePeer(region.id(), replicaToRemove(region));
-                } else if (peers < replicas) {
-                    serverWithout(region)
-                            .ifPresent(server ->
-                                    operator.cluster()
-                                            .addPeer(region.id(), server.node().storeId()));
-                }
-            } catch (FlareDbException e) {
-                // The caller retries.
+            List<Long> stores = region.peerStoreIds();
+            if (stores.size() <= replicas || !stores.stream().allMatch(this::isRunning)) {
+                surplusSinceNanos.remove(region.id());
+            } else if (now - surplusSinceNanos.computeIfAbsent(region.id(), _ -> now)
+                    > MOVE_TIME.toNanos()) {
+                long leader = region.leaderStoreId().orElse(0);
+                operator.cluster()
+                        .removePeer(
+                                region.id(),
+                                stores.getLast() == leader ? stores.getFirst() : stores.getLast());
             }
         }
-    }
-
-    /** Selects the replica to remove: one on a store that is gone, or else the last follower. */
-    private long replicaToRemove(RegionInfo region) {
-        List<Long> stores = region.peerStoreIds();
-        return stores.stream()
-                .filter(store -> !isRunning(store))
-                .findFirst()
-                .orElseGet(() ->
-                        stores.reversed().stream()
-                                .filter(store -> store != region.leaderStoreId().orElse(0))
-                                .findFirst()
-                                .orElseThrow());
     }
 }

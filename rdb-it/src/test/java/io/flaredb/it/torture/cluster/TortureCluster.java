@@ -6,9 +6,9 @@ import io.flaredb.client.FlareDbException;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.it.fault.VirtualNetwork;
+import io.flaredb.it.process.Cli;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.torture.TortureOptions;
-import io.flaredb.it.torture.nemesis.FaultType;
 import io.flaredb.it.torture.workload.KeyPool;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -17,9 +17,12 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.random.RandomGenerator;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 
 /**
- * The cluster under test: a PD process, server processes, and their clients.
+ * The cluster under test: node processes and their clients. There is one node more than a region
+ * has replicas, so the schedulers have work to do and a lost node can be replaced.
  *
  * <p>Confined to the main thread of the run, except where noted.
  */
@@ -30,11 +33,16 @@ public final class TortureCluster implements AutoCloseable {
     /** Row cache sizes. Every second server has no row cache, so its reads reach RocksDB. */
     private static final List<String> ROW_CACHE_SIZES = List.of("0", "1MiB");
 
+    /** Longer than most faults, but not all, so the repair scheduler also races with restarts. */
+    private static final String MAX_STORE_DOWN_TIME = "12s";
+
     private final MachineFactory factory;
-    private final Machine pd;
     private final List<Machine> servers = new ArrayList<>();
     private final List<FlareDb> clients = new ArrayList<>();
+    private final String endpoints;
     private final FlareDb operator;
+    private final ReplicaPlacement placement;
+    private final PdGroup pd;
     private final int regions;
     private final int replicas;
     private boolean keepData = true;
@@ -43,39 +51,50 @@ public final class TortureCluster implements AutoCloseable {
     public TortureCluster(TortureOptions options, Path directory) throws IOException {
         regions = options.regions();
         replicas = options.servers();
-        // Membership faults need a spare server.
-        int servers = options.servers() + (options.faults().contains(FaultType.MEMBERSHIP) ? 1 : 0);
-        factory = new MachineFactory(options, directory, servers + 1);
-        pd = factory.pd(servers);
-        List<String> arguments = new ArrayList<>();
-        arguments.addAll(
-                List.of("server", "--block-cache-size=1MiB", "--pd", pd.node().spec().address()));
+        factory = new MachineFactory(options, directory, replicas + 1);
+        endpoints =
+                IntStream.range(0, replicas)
+                        .mapToObj(factory::address)
+                        .collect(Collectors.joining(","));
+        List<String> arguments = new ArrayList<>(List.of("node", "--join", endpoints));
+        arguments.add("--replace"); // a wiped node returns at its former address
+        arguments.add("--max-store-down-time=" + MAX_STORE_DOWN_TIME);
+        arguments.add("--block-cache-size=1MiB");
         arguments.add("--write-buffer-size=64KiB"); // produces many SST files and compactions
-        arguments.add("--initial-replicas=" + replicas);
+
         arguments.add("--read-mode=" + options.readMode());
         arguments.add("--snapshot-count=" + SNAPSHOT_COUNT);
         arguments.add("--session-ttl=30s"); // makes idle sessions expire
-        if (regions > 1) {
-            arguments.add("--initial-regions=" + String.join(",", KeyPool.splits(regions)));
-        }
-        for (int i = 0; i < servers; i++) {
+        for (int i = 0; i <= replicas; i++) {
             List<String> own = new ArrayList<>(arguments);
             own.add("--row-cache-size=" + ROW_CACHE_SIZES.get(i % ROW_CACHE_SIZES.size()));
-            this.servers.add(factory.server(i, own));
+            servers.add(factory.node(i, own));
         }
         operator = client(Duration.ofSeconds(5));
+        placement = new ReplicaPlacement(operator, servers);
+        pd = new PdGroup(servers, replicas == 5 ? 5 : 3);
     }
 
-    /** Starts the PD and the servers, and waits until they are ready. */
+    /** Creates the cluster, adds the last node to it, and waits until all nodes are ready. */
     public void start() {
-        start(List.of(pd));
-        start(servers.subList(0, replicas)); // these get the bootstrap regions
-        start(servers.subList(replicas, servers.size()));
-    }
-
-    private static void start(List<Machine> machines) {
-        machines.forEach(machine -> machine.node().launch());
-        for (Machine machine : machines) {
+        List<Machine> initial = servers.subList(0, replicas);
+        initial.forEach(machine -> machine.node().launch());
+        List<String> init =
+                new ArrayList<>(
+                        List.of(
+                                "init",
+                                "--timeout=2m",
+                                "--replicas=" + replicas,
+                                "--pd-members=" + pd.size()));
+        if (regions > 1) {
+            init.add("--initial-regions=" + String.join(",", KeyPool.splits(regions)));
+        }
+        ProcessResult result = new Cli(endpoints).run(init.toArray(String[]::new));
+        if (result.exitCode() != 0) {
+            throw new IllegalStateException("init failed: " + result);
+        }
+        servers.getLast().node().launch();
+        for (Machine machine : servers) {
             Optional<ProcessResult> ended = machine.node().awaitReady();
             if (ended.isPresent()) {
                 throw new IllegalStateException(machine + " did not start: " + ended.get());
@@ -83,7 +102,7 @@ public final class TortureCluster implements AutoCloseable {
         }
     }
 
-    public Machine pd() {
+    public PdGroup pd() {
         return pd;
     }
 
@@ -91,12 +110,8 @@ public final class TortureCluster implements AutoCloseable {
         return servers;
     }
 
-    /** Returns all machines in start order, with the PD first. */
-    public List<Machine> machines() {
-        List<Machine> machines = new ArrayList<>();
-        machines.add(pd);
-        machines.addAll(servers);
-        return machines;
+    public boolean hasNetwork() {
+        return factory.hasNetwork();
     }
 
     /** Returns the test network, which exists only if partition faults are enabled. */
@@ -132,7 +147,7 @@ public final class TortureCluster implements AutoCloseable {
     }
 
     public ReplicaPlacement placement() {
-        return new ReplicaPlacement(operator, servers);
+        return placement;
     }
 
     /** Returns all clients, including those of the workload. */
@@ -142,23 +157,26 @@ public final class TortureCluster implements AutoCloseable {
 
     /** Creates a client that is closed with the cluster. */
     public FlareDb client(Duration timeout) {
-        FlareDb client =
-                FlareDb.connect(
-                        pd.node().spec().address(), FlareDbOptions.defaults().withTimeout(timeout));
+        FlareDb client = FlareDb.connect(endpoints, FlareDbOptions.defaults().withTimeout(timeout));
         clients.add(client);
         return client;
     }
 
     /**
-     * Selects a running server, with a bias toward region leaders.
+     * Selects a running server, with a bias toward the leaders of the PD and of regions.
      *
      * @return empty if no server is running
      */
     public Optional<Machine> anyServer(RandomGenerator random) {
-        boolean leading = random.nextBoolean();
+        int role = random.nextInt(3);
         int region = random.nextInt(regions);
         int any = random.nextInt(servers.size());
-        Optional<Machine> leader = leading && pd.isStarted() ? leader(region) : Optional.empty();
+        Optional<Machine> leader =
+                switch (role) {
+                    case 0 -> pd.leader();
+                    case 1 -> leader(region);
+                    default -> Optional.empty();
+                };
         if (leader.isPresent()) {
             return leader;
         }
@@ -186,7 +204,7 @@ public final class TortureCluster implements AutoCloseable {
     /** Closes the clients and stops all processes, after which their logs are complete. */
     public void stop() {
         clients.forEach(FlareDb::close);
-        machines().forEach(machine -> machine.node().close());
+        servers.forEach(machine -> machine.node().close());
     }
 
     /** Lets {@link #close} discard the data on temporary disks. */
@@ -200,7 +218,7 @@ public final class TortureCluster implements AutoCloseable {
         if (keepData) {
             servers.forEach(Machine::keepData);
         }
-        machines().forEach(Machine::close);
+        servers.forEach(Machine::close);
         factory.close();
     }
 }

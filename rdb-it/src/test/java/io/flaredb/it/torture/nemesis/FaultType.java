@@ -35,8 +35,12 @@ public enum FaultType {
     SNAPSHOT,
     /** Compacts the data and the Raft logs of the servers. */
     COMPACT,
-    /** Kills or pauses the PD. */
-    PD;
+    /** Kills, pauses or isolates the PD's leader, moves its clock, or transfers its leadership. */
+    PD,
+    /** Destroys a node, which the cluster must then replace by itself. */
+    LOSE,
+    /** Decommissions a node. */
+    DECOMMISSION;
 
     /** Creates a fault of this type. */
     public Fault create() {
@@ -54,13 +58,25 @@ public enum FaultType {
             case SNAPSHOT -> new SnapshotFault();
             case COMPACT -> new CompactFault();
             case PD -> new PdFault();
+            case LOSE -> new NodeLossFault();
+            case DECOMMISSION -> new DecommissionFault();
         };
     }
 
     /** Returns the tool or privilege that this machine lacks for the fault, if any. */
     public Optional<String> missing() {
         return switch (this) {
-            case KILL, PAUSE, FLIP, TRANSFER, MEMBERSHIP, SNAPSHOT, COMPACT, PD -> Optional.empty();
+            case KILL,
+                    PAUSE,
+                    FLIP,
+                    TRANSFER,
+                    MEMBERSHIP,
+                    SNAPSHOT,
+                    COMPACT,
+                    PD,
+                    LOSE,
+                    DECOMMISSION ->
+                    Optional.empty();
             case PARTITION -> VirtualNetwork.missingPrerequisite();
             case CLOCK -> FakeClock.missingPrerequisite();
             case DISK_FULL -> SmallDisk.missingPrerequisite();
@@ -71,7 +87,12 @@ public enum FaultType {
 
     /** Returns whether the fault can destroy a server's data. */
     boolean mayLoseData() {
-        return this == SNAPSHOT || this == FLIP;
+        return this == SNAPSHOT || this == FLIP || this == LOSE || this == DECOMMISSION;
+    }
+
+    /** Returns whether the fault always leaves all nodes but one working. */
+    public boolean affectsOneNode() {
+        return this == PD || this == LOSE || this == DECOMMISSION;
     }
 
     public String option() {

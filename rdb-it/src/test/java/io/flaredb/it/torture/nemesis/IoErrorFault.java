@@ -5,16 +5,13 @@ import io.flaredb.it.torture.cluster.TortureCluster;
 import java.util.List;
 import java.util.random.RandomGenerator;
 
-/** Makes the writes or fsyncs of a server or the PD fail. A server must exit in response. */
+/** Makes the writes or fsyncs of a node fail. The node must exit in response. */
 final class IoErrorFault implements Fault {
     private List<Machine> victims = List.of();
 
     @Override
     public Injection inject(TortureCluster cluster, RandomGenerator random) {
-        victims =
-                random.nextInt(5) == 0 && cluster.pd().isRunning()
-                        ? List.of(cluster.pd())
-                        : Victims.one(cluster, random);
+        victims = Victims.one(cluster, random);
         boolean syncs = random.nextBoolean();
         int before = failures();
         for (Machine victim : victims) {

@@ -10,8 +10,8 @@ import java.util.List;
 import java.util.random.RandomGenerator;
 
 /**
- * Adds replicas on the spare server and removes other replicas when it is healed. The recovery
- * completes any change that fails halfway.
+ * Adds replicas on servers that have none, and removes other replicas when it is healed. The
+ * recovery completes any change that fails halfway.
  */
 final class MembershipFault implements Fault {
     private long seed;

@@ -21,13 +21,13 @@ final class PartitionFault implements Fault {
     private enum Shape {
         /** One server is isolated from everything. */
         ISOLATED,
-        /** One server is partitioned from the other servers, but not from clients or the PD. */
+        /** One server is partitioned from the other servers, but not from clients. */
         SERVERS_ONLY,
-        /** The servers form two groups with the PD on one side. Clients reach both. */
+        /** The servers form two groups . Clients reach both. */
         SPLIT,
         /** Packets from one server to another are dropped, in that direction only. */
         ONE_WAY,
-        /** One server can send to the other servers and the PD, but not receive from them. */
+        /** One server can send to the other servers, but not receive from them. */
         INBOUND,
         /** Each server reaches only its neighbours. With three servers, one link is down. */
         RING,
@@ -46,7 +46,7 @@ final class PartitionFault implements Fault {
         servers.remove(/* element */ (Integer) first);
         servers.addFirst(first);
         Shape shape = Shape.values()[random.nextInt(Shape.values().length)];
-        String text = partition(network, shape, servers, cluster.pd().number(), random);
+        String text = partition(network, shape, servers, random);
         // No packets are dropped if the affected servers are stopped or idle.
         return new Injection(
                 shape + " " + text,
@@ -55,11 +55,8 @@ final class PartitionFault implements Fault {
     }
 
     private static String partition(
-            VirtualNetwork network,
-            Shape shape,
-            List<Integer> servers,
-            int pd,
-            RandomGenerator random) {
+            VirtualNetwork network, Shape shape, List<Integer> servers, RandomGenerator random) {
+
         int first = servers.getFirst();
         Set<Integer> others = Set.copyOf(servers.subList(1, servers.size()));
         return switch (shape) {
@@ -75,9 +72,9 @@ final class PartitionFault implements Fault {
                 int middle = servers.size() / 2;
                 Set<Integer> one = new TreeSet<>(servers.subList(0, middle));
                 Set<Integer> other = new TreeSet<>(servers.subList(middle, servers.size()));
-                (random.nextBoolean() ? one : other).add(pd);
+
                 network.partition(one, other);
-                yield names(one) + " from " + names(other) + " (PD is " + pd + ")";
+                yield names(one) + " from " + names(other);
             }
             case ONE_WAY -> {
                 network.block(servers.get(1), first);
@@ -85,7 +82,7 @@ final class PartitionFault implements Fault {
             }
             case INBOUND -> {
                 others.forEach(other -> network.block(other, first));
-                network.block(pd, first);
+
                 yield name(first);
             }
             case RING -> {
@@ -112,7 +109,7 @@ final class PartitionFault implements Fault {
     }
 
     private static String name(int server) {
-        return "server-" + server;
+        return "node-" + server;
     }
 
     @Override

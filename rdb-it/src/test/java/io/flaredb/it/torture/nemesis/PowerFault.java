@@ -4,18 +4,14 @@ import io.flaredb.it.fault.PowerLoss;
 import io.flaredb.it.fault.PowerLoss.LostData;
 import io.flaredb.it.torture.cluster.Machine;
 import io.flaredb.it.torture.cluster.TortureCluster;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.random.RandomGenerator;
 
-/** Simulates a power loss on one server, a majority or all servers, and sometimes on the PD. */
+/** Simulates a power loss on one server, a majority or all servers. */
 final class PowerFault implements Fault {
     @Override
     public Injection inject(TortureCluster cluster, RandomGenerator random) throws Exception {
-        List<Machine> victims = new ArrayList<>(Victims.pick(cluster, random));
-        if (random.nextInt(3) == 0 && cluster.pd().isRunning()) {
-            victims.add(cluster.pd());
-        }
+        List<Machine> victims = Victims.pick(cluster, random);
         victims.forEach(victim -> victim.node().kill());
         PowerLoss loss = random.nextBoolean() ? PowerLoss.CLEAN : PowerLoss.TORN;
         LostData damage = new LostData(0, 0);

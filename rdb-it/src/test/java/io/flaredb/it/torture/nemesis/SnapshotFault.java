@@ -23,7 +23,7 @@ final class SnapshotFault implements Fault {
         boolean wiped = random.nextInt(3) == 0;
         List<Machine> victims = Victims.one(cluster, random);
         if (!cluster.corruptServer().stream().allMatch(victims::contains)) {
-            wiped = false; // the corrupt server may need a wipe too; see FlipFault
+            wiped = false; // the corrupt server may need a wipe too; see CorruptionFault
         }
         victims.forEach(victim -> victim.node().kill());
         // Each compaction retains the entries since the previous one.

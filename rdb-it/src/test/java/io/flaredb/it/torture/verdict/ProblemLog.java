@@ -24,12 +24,12 @@ public final class ProblemLog {
         REPLICAS_DIFFER,
         /** A response or error that no injected fault explains. */
         UNEXPECTED_ERROR,
-        /** A server or the PD exited without a fault that explains it. */
+        /** A node exited without a fault that explains it. */
         UNEXPECTED_EXIT,
         /** The cluster did not recover in time after all faults were healed. */
         NOT_RECOVERED,
-        /** Clients with cached routes made no progress while the PD was unavailable. */
-        NEEDED_PD
+        /** Writes or timestamps did not resume while only one node was faulty. */
+        NO_FAILOVER
     }
 
     /** Bounds the memory and the size of the report. */

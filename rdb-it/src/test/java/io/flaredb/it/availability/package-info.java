@@ -1,0 +1,5 @@
+/** Whole-process tests that a cluster of nodes keeps serving while one node is down. */
+@NullMarked
+package io.flaredb.it.availability;
+
+import org.jspecify.annotations.NullMarked;
