@@ -97,6 +97,7 @@ class HistoryCheckTest {
                         new Timeline(stats),
                         problems,
                         verdicts,
+                        0,
                         0);
         assertThat(report.summary()).endsWith(" verdict=" + report.verdict());
         return report.verdict();

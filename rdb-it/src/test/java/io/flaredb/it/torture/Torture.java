@@ -63,6 +63,10 @@ public final class Torture {
 
     private static final Pattern LOG = Pattern.compile("node-\\d+\\.log");
 
+    private static final Pattern SNAPSHOT_INSTALLED = Pattern.compile("installed from");
+    private static final Pattern STEP_STARTED =
+            Pattern.compile("(repair|balance-\\w+).*: started$");
+
     private static final int TIMESTAMP_CLIENTS = 3;
     private static final Duration MIN_CHECK_TIME = Duration.ofMinutes(1);
 
@@ -217,7 +221,8 @@ public final class Torture {
                             timeline,
                             problems,
                             verdicts,
-                            countSnapshotInstalls(options.report()));
+                            countLogLines(options.report(), SNAPSHOT_INSTALLED),
+                            countLogLines(options.report(), STEP_STARTED));
             report.write();
             if (report.verdict() == Verdict.HOLDS) {
                 cluster.discardData();
@@ -237,13 +242,13 @@ public final class Torture {
         }
     }
 
-    /** Counts the snapshot installs in the server logs. */
-    private static long countSnapshotInstalls(Path report) throws IOException {
+    /** Counts the lines in the logs of all nodes that contain the pattern. */
+    private static long countLogLines(Path report, Pattern pattern) throws IOException {
         long found = 0;
         try (Stream<Path> logs = Files.list(report.resolve(LOGS))) {
             for (Path log : logs.filter(Torture::isLog).toList()) {
                 try (Stream<String> lines = Files.lines(log)) {
-                    found += lines.filter(line -> line.contains("installed from")).count();
+                    found += lines.filter(pattern.asPredicate()).count();
                 }
             }
         }

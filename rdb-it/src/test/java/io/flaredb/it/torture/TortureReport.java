@@ -14,6 +14,7 @@ import java.util.Locale;
  * The result of a torture run.
  *
  * @param snapshots number of snapshots that replicas installed
+ * @param steps number of steps that the schedulers started
  */
 record TortureReport(
         TortureOptions options,
@@ -21,7 +22,8 @@ record TortureReport(
         Timeline timeline,
         ProblemLog problems,
         HistoryCheck verdicts,
-        long snapshots) {
+        long snapshots,
+        long steps) {
     /** The overall verdict. */
     enum Verdict {
         /** All checks passed. */
@@ -48,7 +50,7 @@ record TortureReport(
     String summary() {
         return ("torture: seed=%d minutes=%d tried=%d acknowledged=%d unknown=%d failed=%d"
                         + " resolved=%d"
-                        + " timestamps=%d faults=%s snapshots=%d keys=%d range-deletes=%d violations=%d lost=%d doubled=%d"
+                        + " timestamps=%d faults=%s snapshots=%d scheduler-steps=%d keys=%d range-deletes=%d violations=%d lost=%d doubled=%d"
                         + " reused-versions=%d repeated-timestamps=%d undecided=%d replicas=%s"
                         + " no-failover=%d unexpected=%d longest-gap-ms=%d verdict=%s")
                 .formatted(
@@ -62,6 +64,7 @@ record TortureReport(
                         stats.of(OperationStats.Kind.TIMESTAMPS, Outcome.ACKNOWLEDGED),
                         timeline.summary(),
                         snapshots,
+                        steps,
                         verdicts.keys(),
                         rangeDeletes(),
                         problems.count(Kind.VIOLATION),
@@ -151,7 +154,9 @@ record TortureReport(
     private void faults(List<String> lines) {
         lines.add("## Faults");
         lines.add("");
-        lines.add("Snapshots installed: %d.".formatted(snapshots));
+        lines.add(
+                "Snapshots installed: %d. Scheduler steps started: %d."
+                        .formatted(snapshots, steps));
         lines.add("");
         lines.add("| fault | injected |");
         lines.add("|---|---|");
