@@ -375,16 +375,19 @@ public final class HeartbeatTask implements Runnable {
     /** Learns from PD about configuration changes that this store missed while it was down. */
     private void refreshMembership(RegionPeer peer) {
         Region fromPd = fetchPdDescriptor(peer);
-        if (fromPd == null
-                || Long.compareUnsigned(
-                                fromPd.getEpoch().getConfVersion(),
-                                peer.descriptor().getEpoch().getConfVersion())
-                        <= 0) {
+        if (fromPd == null) {
             return;
         }
+        int order =
+                Long.compareUnsigned(
+                        fromPd.getEpoch().getConfVersion(),
+                        peer.descriptor().getEpoch().getConfVersion());
         if (fromPd.getPeersList().contains(peer.self())) {
-            peer.setPdDescriptor(fromPd);
-        } else if (verifying.add(peer.id())) {
+            if (order > 0) {
+                peer.setPdDescriptor(fromPd);
+            }
+        } else if (order >= 0 && verifying.add(peer.id())) {
+            // The versions are equal if the peer was removed while it was receiving a snapshot.
             Thread.ofVirtual().name("verify-removal").start(() -> removeIfConfirmed(peer, fromPd));
         }
     }

@@ -197,7 +197,7 @@ public final class MembershipVerifier {
             allGone &= view != null && !view.hasRegion();
             if (view != null) {
                 if (showsRemoval(view, replica)) {
-                    return view.getRegion();
+                    return accept(view, replica);
                 }
                 enqueue(view.getRegion().getPeersList(), seen, stores);
             }
@@ -207,7 +207,7 @@ public final class MembershipVerifier {
             for (long store : stores) {
                 GetMembershipResponse view = query(store, replica.id().value());
                 if (view != null && view.getConfirmedLeader() && showsRemoval(view, replica)) {
-                    return view.getRegion();
+                    return accept(view, replica);
                 }
             }
         }
@@ -215,6 +215,13 @@ public final class MembershipVerifier {
                 "keeping peer %s of region %s because no other replica confirms its removal"
                         .formatted(Long.toUnsignedString(replica.self().getId()), replica.id()),
                 null);
+    }
+
+    private static Region accept(GetMembershipResponse evidence, RegionPeer replica) {
+        if (evidence.getConfirmedLeader()) {
+            replica.markRemovalConfirmed();
+        }
+        return evidence.getRegion();
     }
 
     private static void enqueue(List<Peer> peers, Set<Long> seen, Queue<Long> stores) {

@@ -313,7 +313,8 @@ public final class PeerRegistry {
      * that descriptor is stale.
      */
     private static boolean isVoter(RegionPeer existing, Region region) {
-        return existing.committedVoters().contains(raftPeer(existing.self()))
+        return !existing.isRemovalConfirmed()
+                && existing.committedVoters().contains(raftPeer(existing.self()))
                 && compareConfVersions(region, existing.descriptor()) <= 0;
     }
 

@@ -61,6 +61,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.LEASE));
     private volatile Region descriptor;
     private volatile boolean membershipAssumed; // see isMembershipAssumed()
+    private volatile boolean removalConfirmed; // see isRemovalConfirmed()
     private volatile boolean removed; // the data is deleted or about to be
     private volatile Runnable onRemoved = () -> {};
     private volatile @Nullable Peer joiningPeer;
@@ -445,6 +446,19 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      */
     boolean isMembershipAssumed() {
         return membershipAssumed;
+    }
+
+    /**
+     * Returns whether the current leader has confirmed that this peer is neither a voter nor
+     * joining. That overrides {@link #committedVoters}: a snapshot that was in flight during the
+     * removal has the new descriptor but the old voters, and no entry follows it.
+     */
+    boolean isRemovalConfirmed() {
+        return removalConfirmed;
+    }
+
+    void markRemovalConfirmed() {
+        removalConfirmed = true;
     }
 
     @Override

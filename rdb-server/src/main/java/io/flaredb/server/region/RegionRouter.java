@@ -89,7 +89,7 @@ public final class RegionRouter {
         checkCluster(requestClusterId);
     }
 
-    private PeerRegistry registry() {
+    PeerRegistry registry() {
         PeerRegistry registry = peers.get();
         if (registry == null) {
             throw new IllegalStateException("the store has not joined a cluster yet");

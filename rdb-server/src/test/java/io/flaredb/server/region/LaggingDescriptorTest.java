@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.region.GetMembershipResponse;
 import io.flaredb.server.TestStores;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -113,6 +114,32 @@ class LaggingDescriptorTest {
                 .isInstanceOf(IllegalArgumentException.class);
         assertThat(stores.node(2).regions()).containsExactly(voter);
         stores.leader().resumeProposals();
+    }
+
+    /** A snapshot that is in flight during a removal leaves the same descriptor and voters. */
+    @Test
+    void replacesVoterWhoseRemovalTheLeaderConfirmsAtTheSameEpoch() {
+        RegionPeer voter = stores.node(2).regions().iterator().next();
+        await().atMost(TestStores.DEADLINE)
+                .until(() -> voter.group().members().voters().size() == 2);
+        Region region = stores.leader().descriptor();
+        Peer successor = VOTER.toBuilder().setId(8).build();
+        GetMembershipResponse view =
+                GetMembershipResponse.newBuilder()
+                        .setRegion(region)
+                        .addAllVoters(region.getPeersList())
+                        .setJoining(successor)
+                        .setConfirmedLeader(true)
+                        .build();
+        MembershipVerifier verifier =
+                new MembershipVerifier(2, stores.node(2).router().registry(), (_, _) -> view);
+
+        verifier.confirmRemoval(voter, region);
+        stores.node(2).router().createReplica(stores.clusterId(), region, successor, 0);
+
+        assertThat(stores.node(2).regions())
+                .extracting(RegionPeer::self)
+                .containsExactly(successor);
     }
 
     @Test
