@@ -5,6 +5,7 @@ import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
+import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.proto.node.ClusterInitGrpc;
 import io.flaredb.proto.node.InitClusterRequest;
@@ -59,7 +60,8 @@ public final class InitClient {
     }
 
     /**
-     * Creates a cluster and returns its ID when every region has a leader.
+     * Creates a cluster and returns its ID when every region has a leader and the PD has its
+     * members.
      *
      * @throws CommandException if a node belongs to a cluster, the nodes are misconfigured, or the
      *     timeout expires
@@ -90,7 +92,9 @@ public final class InitClient {
                         endpoints.stream()
                                 .map(HostAndPort::toString)
                                 .collect(Collectors.joining(",")))) {
-            problem = retry(() -> whyNotServing(db, pdMembers));
+            // The response to a retry has no node count, but each replica needs a node.
+            int expectedMembers = Math.min(pdMembers, Math.max(nodes, regions.replicas()));
+            problem = retry(() -> whyNotServing(db, expectedMembers));
         }
         if (problem != null) {
             throw new CommandException(
@@ -160,7 +164,7 @@ public final class InitClient {
         };
     }
 
-    private @Nullable String whyNotServing(FlareDb db, int pdMembers) {
+    private static @Nullable String whyNotServing(FlareDb db, int pdMembers) {
         try {
             List<RegionInfo> regions = db.cluster().regions();
             if (regions.isEmpty()) {
@@ -168,6 +172,13 @@ public final class InitClient {
             }
             if (regions.stream().anyMatch(region -> region.leaderStoreId().isEmpty())) {
                 return "not every region has a leader yet";
+            }
+            long up =
+                    db.cluster().pdMembers().stream()
+                            .filter(member -> member.state() == PdMemberInfo.State.UP)
+                            .count();
+            if (up < pdMembers) {
+                return "only %d of %d PD members are up".formatted(up, pdMembers);
             }
         } catch (FlareDbException e) {
             return "it is not available yet: " + e.getMessage();
