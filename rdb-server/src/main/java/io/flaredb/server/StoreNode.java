@@ -196,7 +196,7 @@ public final class StoreNode implements AutoCloseable {
         return pd.register(registration(address).setDryRun(true).build()).getAddressUnchanged();
     }
 
-    private RegisterStoreRequest.Builder registration(String address) {
+    RegisterStoreRequest.Builder registration(String address) {
         StoreIdentity stored = identity;
         return RegisterStoreRequest.newBuilder()
                 .setStoreUuid(ByteString.copyFrom(UuidBytes.encode(stored.uuid())))

@@ -10,6 +10,8 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.server.checkpoint.CheckpointFile;
+import io.flaredb.server.checkpoint.CheckpointService;
 import io.flaredb.server.placement.GrpcPdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.proxy.KvProxy;
@@ -57,6 +59,7 @@ public final class StoreServer implements AutoCloseable {
     private final EventLoops loops;
     private final List<HostAndPort> endpoints;
     private final GrpcPdClient pd;
+    private final CheckpointFile checkpoints;
     private final KvProxy proxy;
 
     private volatile boolean addressVerified;
@@ -79,6 +82,12 @@ public final class StoreServer implements AutoCloseable {
                     failed.set(true);
                 };
         node = StoreNode.open(dataDir, options, this.onFatal);
+        try {
+            checkpoints = new CheckpointFile(dataDir, node.engine()::checkDirectoryNotReplaced);
+        } catch (RuntimeException e) {
+            node.close();
+            throw e;
+        }
         loops = new EventLoops();
         kvService = new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
         List<BindableService> services = new ArrayList<>(otherServices);
@@ -108,6 +117,18 @@ public final class StoreServer implements AutoCloseable {
                                 .toList()
                         : endpoints;
         pd = new GrpcPdClient(this.endpoints, options.environment().channelCredentials());
+        if (node.identity().clusterId() != 0) {
+            pd.requireGeneration(node.identity().clusterId(), checkpoints.latest().getGeneration());
+        }
+        pd.onCheckpoint(checkpoints::update);
+        server.add(
+                new CheckpointService(
+                        checkpoints,
+                        pd,
+                        () -> node.identity().clusterId(),
+                        () -> node.registration(address().toString()).build(),
+                        node::storedRegions,
+                        options.environment().clock()));
         proxy =
                 new KvProxy(
                         this.endpoints,
@@ -383,6 +404,7 @@ public final class StoreServer implements AutoCloseable {
         server.stopAccepting();
         kvService.shutdownStreams();
         finishOtherServices.run();
+        checkpoints.close();
         node.close();
         server.close();
         pd.close();

@@ -7,5 +7,5 @@ import picocli.CommandLine.Command;
 @Command(
         name = "recover",
         description = "Restore a cluster that has permanently lost a majority.",
-        subcommands = {RecoverRegionsCommand.class})
+        subcommands = {RecoverPdCommand.class, RecoverRegionsCommand.class})
 public final class RecoverCommand extends CommandGroup {}

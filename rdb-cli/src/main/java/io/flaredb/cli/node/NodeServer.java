@@ -4,6 +4,8 @@ import io.flaredb.cli.output.CommandException;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.init.ClusterInitService;
 import io.flaredb.pd.membership.JoinListCheck;
+import io.flaredb.pd.rebuild.GenerationMonitor;
+import io.flaredb.pd.rebuild.PdRebuildService;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.server.PdServices;
 import io.flaredb.rpc.HostAndPort;
@@ -17,6 +19,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -34,6 +37,7 @@ final class NodeServer implements AutoCloseable {
     private final PdServices pdServices;
     private final StoreServer store;
     private final ClusterInitService init;
+    private final GenerationMonitor generation;
 
     private volatile boolean failed;
 
@@ -67,6 +71,11 @@ final class NodeServer implements AutoCloseable {
             pd.close();
             throw e;
         }
+        generation =
+                new GenerationMonitor(
+                        pd,
+                        Stream.concat(join.stream(), Stream.of(addresses().local())).toList(),
+                        pd::discardMember);
         init =
                 new ClusterInitService(
                         pd,
@@ -138,9 +147,10 @@ final class NodeServer implements AutoCloseable {
     private void startPd() {
         pd.describeClusterWith(store::clusterInfo);
         pd.serveRaftWith(store.rpc()::add);
-        pd.start(store.address().toString());
+        generation.startMember(store.address().toString());
         pdServices.reportHealthTo(store.rpc());
         store.rpc().add(init);
+        store.rpc().add(new PdRebuildService(pd, addresses().local()));
     }
 
     private void joinCluster() {
@@ -186,6 +196,7 @@ final class NodeServer implements AutoCloseable {
     @Override
     public void close() {
         init.close();
+        generation.close();
         pd.resign();
         store.close(() -> pdServices.finish(STOP_GRACE));
         pd.close();

@@ -13,6 +13,7 @@ import io.flaredb.client.retry.RetryableException;
 import io.flaredb.client.transport.CallFailedException;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.client.tso.Tso;
+import io.flaredb.proto.connect.PdGeneration;
 import io.flaredb.proto.connect.PdLocator;
 import io.flaredb.proto.pd.GetTsoResponse;
 import io.grpc.Status;
@@ -186,10 +187,15 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
         connection.locator().bind(response.getClusterId());
         RuntimeException otherCluster =
                 connection.checkClusterId(call.address(), response.getClusterId());
-        if (otherCluster != null) { // its timestamps may duplicate earlier ones
+        if (otherCluster != null
+                || !connection.locator().observeGeneration(response.getGeneration())) {
+            // Its timestamps may duplicate earlier ones.
+            String reason =
+                    otherCluster != null
+                            ? String.valueOf(otherCluster.getMessage())
+                            : PdGeneration.describeSuperseded(call.address());
             connection.locator().onFailure(call.address(), null);
-            onFailure(
-                    call, new RetryableException(String.valueOf(otherCluster.getMessage())), false);
+            onFailure(call, new RetryableException(reason), false);
             call.cancel();
             return;
         }

@@ -17,6 +17,7 @@ import io.flaredb.pd.unsafe.RecoveryCoordinator;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
+import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.proto.pd.RecoverRegionsRequest;
 import io.flaredb.proto.pd.RecoverRegionsResponse;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
@@ -132,6 +133,16 @@ public final class PlacementDriver implements AutoCloseable {
     /** Returns the cluster ID, a random positive number. */
     public long clusterId() {
         return clusterId;
+    }
+
+    /** Returns the number of times that the cluster's placement driver has been rebuilt. */
+    public long generation() {
+        return state.generation();
+    }
+
+    /** Returns the metadata that the stores keep for a rebuild. */
+    public PdCheckpoint checkpoint() {
+        return state.checkpoint();
     }
 
     /** Returns whether the initial regions have been created. */

@@ -1,7 +1,10 @@
 package io.flaredb.pd.metadata;
 
+import com.google.common.primitives.UnsignedLongs;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.tso.HighWaterMarkStore;
+import io.flaredb.proto.connect.PdGeneration;
+import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.storage.RawEntry;
 import java.util.List;
 import java.util.concurrent.locks.ReentrantLock;
@@ -75,6 +78,32 @@ public final class MetadataStore implements HighWaterMarkStore {
         } finally {
             writeLock.unlock();
         }
+    }
+
+    /** Returns the generation of this placement driver; see {@link PdGeneration}. */
+    public long generation() {
+        return PdGeneration.ofMember(state.members().nextId() - 1);
+    }
+
+    /** Returns the committed metadata that the stores keep for a rebuild. Never blocks. */
+    public PdCheckpoint checkpoint() {
+        ClusterState current = state;
+        PdCheckpoint.Builder checkpoint =
+                PdCheckpoint.newBuilder()
+                        .setGeneration(generation())
+                        .setTimestampBound(
+                                UnsignedLongs.max(highWaterMark, current.recovery().versionBase()))
+                        .setNextStoreId(current.nextStoreId())
+                        .setNextPeerId(current.nextPeerId())
+                        .setConfig(current.config());
+        for (StoreRecord store : current.stores().values()) {
+            checkpoint
+                    .addStoresBuilder()
+                    .setStore(store.descriptor())
+                    .setReplacedBy(store.replacedBy())
+                    .setLifecycle(store.lifecycle());
+        }
+        return checkpoint.build();
     }
 
     @Override

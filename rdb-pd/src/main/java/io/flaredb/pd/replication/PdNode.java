@@ -83,6 +83,7 @@ public final class PdNode implements AutoCloseable {
     private volatile @Nullable Replica replica;
     private Consumer<BindableService> raftServer = _ -> {};
     private volatile boolean closed;
+    private volatile boolean suspended;
 
     private volatile Supplier<GetClusterInfoResponse> outsideView =
             GetClusterInfoResponse::getDefaultInstance;
@@ -109,6 +110,7 @@ public final class PdNode implements AutoCloseable {
      *     metadata
      */
     public static PdNode open(Path dataDir, PdOptions options, Consumer<Throwable> onFatal) {
+        SupersededMarker.check(dataDir);
         StorageEngine engine = StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
         try {
             PdNode node = new PdNode(dataDir, engine, options, onFatal);
@@ -335,6 +337,13 @@ public final class PdNode implements AutoCloseable {
         return Objects.requireNonNullElse(advertisedAddress, "");
     }
 
+    /**
+     * Marks the data directory as that of a replaced placement driver, and reports a fatal error.
+     */
+    public void failAsSuperseded() {
+        onFatal.accept(SupersededMarker.write(dataDir));
+    }
+
     public boolean isClosed() {
         return closed;
     }
@@ -356,7 +365,7 @@ public final class PdNode implements AutoCloseable {
      * one. A failure is fatal.
      */
     public synchronized void discardMember() {
-        if (closed) {
+        if (closed || !isInitialized()) {
             return;
         }
         long removed = memberId();
@@ -374,6 +383,7 @@ public final class PdNode implements AutoCloseable {
             engine = empty;
             addresses = new MemberAddresses(empty, GROUP);
             machine = new MetadataStateMachine(empty, GROUP, addresses);
+            suspended = false;
             LOG.info(
                     "PD member {} has been removed from the cluster; its data is now in {}",
                     Long.toUnsignedString(removed),
@@ -385,6 +395,34 @@ public final class PdNode implements AutoCloseable {
                                     .formatted(Long.toUnsignedString(removed), dataDir, e),
                             e));
         }
+    }
+
+    /** Sets whether this member rejects requests as if it knew no leader. It keeps replicating. */
+    public synchronized void setSuspended(boolean value) {
+        suspended = value;
+    }
+
+    /**
+     * Suspends a member and runs an action that discards it or ends the process.
+     *
+     * @return false, without any effect, if the node is closed or now runs another member
+     */
+    public synchronized boolean retireMember(long memberId, Runnable action) {
+        if (closed || memberId() != memberId) {
+            return false;
+        }
+        suspended = true;
+        action.run();
+        return true;
+    }
+
+    /**
+     * Atomically {@linkplain #discardMember discards} any current member and {@linkplain
+     * #createCluster(long, long, List) creates a cluster}.
+     */
+    public synchronized void replaceCluster(long clusterId, long memberId, List<RawEntry> records) {
+        discardMember();
+        createCluster(clusterId, memberId, records);
     }
 
     /** Returns the Raft identity of a member. */
@@ -469,7 +507,7 @@ public final class PdNode implements AutoCloseable {
 
     private long leaderId() {
         RaftGroup<?> group = group();
-        RaftPeer leader = group == null ? null : group.state().leader();
+        RaftPeer leader = group == null || suspended ? null : group.state().leader();
         return leader == null ? 0 : leader.storeId();
     }
 
@@ -513,7 +551,7 @@ public final class PdNode implements AutoCloseable {
     /** Returns the term that this member leads, or null if there is none. */
     public @Nullable LeaderTerm currentTerm() {
         Replica running = replica;
-        return running == null ? null : running.leadership().current();
+        return running == null || suspended ? null : running.leadership().current();
     }
 
     /** Returns the exception that redirects a caller to the leader. */

@@ -3,6 +3,8 @@ package io.flaredb.pd.server;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.membership.JoinListCheck;
+import io.flaredb.pd.rebuild.GenerationMonitor;
+import io.flaredb.pd.rebuild.PdRebuildService;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
@@ -23,6 +25,7 @@ public final class PlacementDriverServer implements AutoCloseable {
     private final PdServices services;
     private final RpcServer rpc;
     private final ServerAddress address;
+    private final GenerationMonitor generation;
 
     private PlacementDriverServer(
             PdNode node, PdServices services, RpcServer rpc, ServerAddress address) {
@@ -30,6 +33,7 @@ public final class PlacementDriverServer implements AutoCloseable {
         this.services = services;
         this.rpc = rpc;
         this.address = address;
+        this.generation = new GenerationMonitor(node, List.of(), node::failAsSuperseded);
     }
 
     /** Starts a server with the default {@link PdOptions}. */
@@ -130,7 +134,8 @@ public final class PlacementDriverServer implements AutoCloseable {
                 node.createCluster();
             }
             node.serveRaftWith(rpc::add);
-            node.start(address.advertised().toString());
+            server.generation.startMember(address.advertised().toString());
+            rpc.add(new PdRebuildService(node, null));
         } catch (RuntimeException | Error e) {
             server.close();
             throw e;
@@ -170,6 +175,7 @@ public final class PlacementDriverServer implements AutoCloseable {
      */
     @Override
     public void close() {
+        generation.close();
         node.resign();
         rpc.stopAccepting();
         services.finish(GRACE);

@@ -186,7 +186,10 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                 observer,
                 // Not queued, so a stalled disk does not make stores appear down.
                 driver -> driver.markStoreUp(request),
-                driver -> driver.storeHeartbeat(request));
+                driver ->
+                        driver.storeHeartbeat(request).toBuilder()
+                                .setCheckpoint(driver.checkpoint())
+                                .build());
     }
 
     @Override
@@ -396,6 +399,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
         return GetTsoResponse.newBuilder()
                 .setFirst(driver.allocateTimestamps(count))
                 .setCount(count)
+                .setGeneration(driver.generation())
                 .setClusterId(driver.clusterId())
                 .build();
     }

@@ -23,7 +23,8 @@ import org.jspecify.annotations.Nullable;
  * the leader. The leader is cached until the caller reports a failure.
  *
  * <p>The right cluster is the one to which the caller is {@linkplain #bind bound}. Before that, it
- * is the cluster to which most endpoints belong.
+ * is the cluster to which most endpoints belong. A PD that a rebuild has replaced is ignored once
+ * the locator has seen its successor.
  */
 public final class PdLocator {
     /** The maximum number of endpoints, and of remembered member addresses. */
@@ -83,6 +84,7 @@ public final class PdLocator {
             GetClusterInfoResponse.getDefaultInstance();
     private volatile long clusterId;
     private volatile boolean bound;
+    private volatile long generation; // the highest one seen in this cluster
 
     /**
      * Creates a locator. It sends no request until it is used.
@@ -142,9 +144,30 @@ public final class PdLocator {
         return clusterId == id;
     }
 
+    /**
+     * Records the {@linkplain PdGeneration generation} of a PD of the caller's cluster. Later
+     * searches ignore the servers of lower generations.
+     *
+     * @return false if a higher generation is known, so that the caller must discard the PD's
+     *     response
+     */
+    public boolean observeGeneration(long observed) {
+        if (observed > generation) {
+            synchronized (this) {
+                if (observed > generation) {
+                    generation = observed;
+                    leader = null;
+                    lastLeaderInfo = GetClusterInfoResponse.getDefaultInstance();
+                }
+            }
+        }
+        return observed >= generation;
+    }
+
     private void adopt(long id) {
         if (clusterId != id) {
             clusterId = id;
+            generation = 0;
             leader = null;
             members.clear();
         }
@@ -294,7 +317,15 @@ public final class PdLocator {
             probe(address, timeoutNanos)
                     .whenComplete((info, error) -> {
                         synchronized (PdLocator.this) {
-                            if (error == null) {
+                            if (error == null
+                                    && info.getClusterId() == clusterId
+                                    && !observeGeneration(PdGeneration.of(info))
+                                    && info.hasResponder()) {
+                                responses.add(
+                                        address,
+                                        transport.failure(
+                                                PdGeneration.describeSuperseded(address), true));
+                            } else if (error == null) {
                                 responses.add(address, info);
                             } else {
                                 responses.add(address, unwrap(error));
@@ -339,7 +370,15 @@ public final class PdLocator {
         }
 
         /** Updates the locator. Returns the leader, or else any of the servers. */
-        private @Nullable Server learn(List<Server> servers) {
+        private @Nullable Server learn(List<Server> responded) {
+            responded.forEach(server -> observeGeneration(PdGeneration.of(server.info())));
+            // A server without a member may know no leader, and then has no generation.
+            List<Server> servers =
+                    responded.stream()
+                            .filter(server ->
+                                    PdGeneration.of(server.info()) == generation
+                                            || !server.info().hasResponder())
+                            .toList();
             if (result.isDone() && leader != null) {
                 return null; // a later search may have newer information
             }

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.proto.connect.ConnectFailures;
+import io.flaredb.proto.connect.PdGeneration;
 import io.flaredb.proto.connect.PdLocator;
 import io.flaredb.proto.connect.PdRedirect;
 import io.flaredb.proto.meta.Region;
@@ -16,6 +17,7 @@ import io.flaredb.proto.pd.GetRegionRequest;
 import io.flaredb.proto.pd.GetRegionResponse;
 import io.flaredb.proto.pd.ListStoresRequest;
 import io.flaredb.proto.pd.ListStoresResponse;
+import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
@@ -46,6 +48,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 
 /**
  * The gRPC client for the placement driver. It follows the leader, but does not wait for an
@@ -71,6 +74,8 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     private final PdLocator locator;
     private final AtomicLong refreshedNanos = new AtomicLong(System.nanoTime());
 
+    private volatile Consumer<PdCheckpoint> checkpointListener = _ -> {};
+
     @GuardedBy("this")
     private final Map<String, ManagedChannel> channels = new HashMap<>();
 
@@ -95,6 +100,20 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
         locator.bind(clusterId);
     }
 
+    /** Binds this client to a cluster, and makes it ignore the lower generations of its PD. */
+    public void requireGeneration(long clusterId, long generation) {
+        if (locator.bind(clusterId)) {
+            locator.observeGeneration(generation);
+        }
+    }
+
+    /**
+     * Passes the checkpoint of each store heartbeat response to a listener, which must not block.
+     */
+    public void onCheckpoint(Consumer<PdCheckpoint> listener) {
+        checkpointListener = listener;
+    }
+
     @Override
     public RegisterStoreResponse register(RegisterStoreRequest request) {
         if (request.getClusterId() != 0) {
@@ -111,7 +130,17 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     @Override
     public StoreHeartbeatResponse storeHeartbeat(StoreHeartbeatRequest request) {
         bind(request.getClusterId()); // a new store has now persisted its cluster ID
-        return call(PlacementDriverGrpc.getStoreHeartbeatMethod(), request);
+        StoreHeartbeatResponse response =
+                call(PlacementDriverGrpc.getStoreHeartbeatMethod(), request);
+        if (!locator.observeGeneration(response.getCheckpoint().getGeneration())) {
+            String address = locator.lastAddress();
+            locator.onFailure(address, null);
+            throw PdException.unreachable(PdGeneration.describeSuperseded(address));
+        }
+        if (response.hasCheckpoint()) {
+            checkpointListener.accept(response.getCheckpoint());
+        }
+        return response;
     }
 
     @Override

@@ -73,7 +73,9 @@ class CorpusReplayTest {
                         "FlareStore",
                         "PdMembership",
                         "PlacementDriver",
-                        "Raft");
+                        "Raft",
+                        "PdRecovery",
+                        "StoreCheckpoint");
     }
 
     private static void replay(FuzzHarness harness, String name, byte[] input) {

@@ -1,0 +1,234 @@
+package io.flaredb.cli.admin;
+
+import io.flaredb.cli.command.ClientOptions;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.Table;
+import io.flaredb.cli.output.Uint64;
+import io.flaredb.proto.meta.Store;
+import io.flaredb.proto.pd.GetClusterInfoRequest;
+import io.flaredb.proto.pd.GetClusterInfoResponse;
+import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.StoreStatus;
+import io.flaredb.proto.recovery.PdRecoveryGrpc;
+import io.flaredb.proto.recovery.RebuildPdRequest;
+import io.flaredb.proto.recovery.RebuildPdResponse;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.address.OneShotCall;
+import io.grpc.ChannelCredentials;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.Status;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.stream.Collectors;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/**
+ * Implements {@code flaredb recover pd}, which rebuilds a lost placement driver from the stores.
+ */
+@Command(
+        name = "pd",
+        description = "Rebuild a placement driver (PD) that has permanently lost its majority.",
+        footer =
+                "%nThe first endpoint that responds becomes the only member of the new PD. It must be a surviving node, or 'flaredb pd --join' with an empty data directory. Every store must be running or be listed as lost. Without --confirm, the command only prints the plan. It can be repeated after an interruption. The default timeout is 2m.",
+        sortOptions = false,
+        sortSynopsis = false,
+        optionListHeading = "%nOptions:%n")
+final class RecoverPdCommand implements Callable<Integer> {
+    private static final Duration DEFAULT_TIMEOUT = Duration.ofMinutes(2);
+    private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(5);
+    private static final ChannelCredentials CREDENTIALS = InsecureChannelCredentials.create();
+
+    record StoreJson(Uint64 id, String address, boolean lost) {}
+
+    record PlanJson(
+            boolean executed,
+            Uint64 clusterId,
+            long generation,
+            Uint64 memberId,
+            String address,
+            Uint64 firstTimestamp,
+            List<StoreJson> stores,
+            int regions,
+            int regionsWithoutMajority,
+            int regionsWithoutData) {}
+
+    @Option(
+            names = "--stores",
+            split = ",",
+            paramLabel = "HOST:PORT",
+            converter = Converters.AdvertisedAddress.class,
+            description =
+                    "Addresses of surviving stores. One is sufficient, unless addresses have changed. Not needed for nodes.")
+    private List<HostAndPort> stores = List.of();
+
+    @Option(
+            names = "--lost-stores",
+            split = ",",
+            paramLabel = "STORE",
+            converter = Converters.Unsigned64.class,
+            description = "The IDs of all stores that are permanently lost. They can never rejoin.")
+    private List<Long> lostStores = List.of();
+
+    @Option(
+            names = "--above",
+            paramLabel = "TIMESTAMP",
+            converter = Converters.Unsigned64.class,
+            description =
+                    "A timestamp that all new timestamps must exceed. Needed only if the old PD was more than an hour ahead of what the stores know.")
+    private long above;
+
+    @Option(names = "--confirm", description = "Execute the plan.")
+    private boolean confirm;
+
+    @Mixin private ClientOptions options;
+    @Mixin private PdOption pd;
+
+    @Override
+    public Integer call() {
+        Output output = options.output();
+        RebuildPdResponse plan = rebuild(firstRespondingEndpoint());
+        List<StoreJson> all =
+                plan.getCheckpoint().getStoresList().stream()
+                        .map(StoreStatus::getStore)
+                        .map(store -> json(store, plan))
+                        .toList();
+        if (output.isJson()) {
+            output.json(
+                    new PlanJson(
+                            confirm,
+                            new Uint64(plan.getClusterId()),
+                            plan.getCheckpoint().getGeneration(),
+                            new Uint64(plan.getMember().getId()),
+                            plan.getMember().getAddress(),
+                            new Uint64(plan.getCheckpoint().getTimestampBound()),
+                            all,
+                            plan.getRegions(),
+                            plan.getRegionsWithoutMajority(),
+                            plan.getRegionsWithoutData()));
+        } else {
+            print(plan, all, output);
+        }
+        output.finish();
+        return ExitCode.OK.number();
+    }
+
+    private static StoreJson json(Store store, RebuildPdResponse plan) {
+        return new StoreJson(
+                new Uint64(store.getId()),
+                store.getAddress(),
+                plan.getLostStoreIdsList().contains(store.getId()));
+    }
+
+    private HostAndPort firstRespondingEndpoint() {
+        List<OneShotCall<GetClusterInfoResponse>> probes =
+                pd.endpoints().stream()
+                        .map(endpoint ->
+                                OneShotCall.start(
+                                        endpoint,
+                                        CREDENTIALS,
+                                        PlacementDriverGrpc.getGetClusterInfoMethod(),
+                                        GetClusterInfoRequest.getDefaultInstance(),
+                                        PROBE_TIMEOUT))
+                        .toList();
+        List<String> failures = new ArrayList<>();
+        for (OneShotCall<GetClusterInfoResponse> probe : probes) {
+            if (probe.await() != null) {
+                return probe.address();
+            }
+            failures.add(probe.address() + " (" + probe.describeFailure() + ")");
+        }
+        throw new CommandException(
+                ExitCode.UNAVAILABLE,
+                "no endpoint responds: "
+                        + String.join(", ", failures)
+                        + "; start a surviving node, or 'flaredb pd --join' with an empty data directory");
+    }
+
+    private RebuildPdResponse rebuild(HostAndPort server) {
+        RebuildPdRequest request =
+                RebuildPdRequest.newBuilder()
+                        .addAllStoreAddresses(stores.stream().map(HostAndPort::toString).toList())
+                        .addAllLostStoreIds(lostStores)
+                        .setAbove(above)
+                        .setConfirm(confirm)
+                        .build();
+        OneShotCall<RebuildPdResponse> call =
+                OneShotCall.start(
+                        server,
+                        CREDENTIALS,
+                        PdRecoveryGrpc.getRebuildPdMethod(),
+                        request,
+                        options.timeout(DEFAULT_TIMEOUT));
+        RebuildPdResponse response = call.await();
+        if (response != null) {
+            return response;
+        }
+        Status.Code code = call.status().getCode();
+        String description = String.valueOf(call.status().getDescription());
+        if (code == Status.Code.INVALID_ARGUMENT) {
+            throw new CommandException(ExitCode.USAGE, description);
+        }
+        if (code == Status.Code.FAILED_PRECONDITION) {
+            throw new CommandException(ExitCode.FAILED, description);
+        }
+        throw new CommandException(
+                confirm ? ExitCode.OUTCOME_UNKNOWN : ExitCode.UNAVAILABLE,
+                code == Status.Code.ABORTED
+                        ? description
+                        : "the request to %s failed: %s; repeat the recovery"
+                                .formatted(server, call.describeFailure()));
+    }
+
+    private void print(RebuildPdResponse plan, List<StoreJson> all, Output output) {
+        Table table = new Table("STORE", "ADDRESS", "STATE");
+        all.forEach(store ->
+                table.add(
+                        List.of(
+                                Long.toUnsignedString(store.id().value()),
+                                store.address().isEmpty() ? "-" : store.address(),
+                                store.lost() ? "lost" : "reported")));
+        table.lines().forEach(output::line);
+        output.line("");
+        output.line(
+                "Cluster %s has %d region%s; %d without a majority, %d key range%s without a replica."
+                        .formatted(
+                                Long.toUnsignedString(plan.getClusterId()),
+                                plan.getRegions(),
+                                plan.getRegions() == 1 ? "" : "s",
+                                plan.getRegionsWithoutMajority(),
+                                plan.getRegionsWithoutData(),
+                                plan.getRegionsWithoutData() == 1 ? "" : "s"));
+        output.line(
+                "New PD: member %d at %s. Its timestamps start at %s."
+                        .formatted(
+                                plan.getMember().getId(),
+                                plan.getMember().getAddress(),
+                                Long.toUnsignedString(plan.getCheckpoint().getTimestampBound())));
+        String lost =
+                plan.getLostStoreIdsList().stream()
+                        .map(Long::toUnsignedString)
+                        .collect(Collectors.joining(","));
+        if (!confirm) {
+            output.line(
+                    "Nothing was changed. Add --confirm to fence the old PD and start the new one.");
+            if (!lost.isEmpty()) {
+                output.line("These stores can then never rejoin: " + lost + ".");
+            }
+            return;
+        }
+        output.line("The new PD is running, and the old one is fenced.");
+        if (plan.getRegionsWithoutMajority() > 0) {
+            output.line(
+                    "Next, run: flaredb recover regions --lost-stores "
+                            + (lost.isEmpty() ? "STORE,..." : lost));
+        }
+    }
+}

@@ -1,0 +1,169 @@
+package io.flaredb.pd.rebuild;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.tso.TimestampLayout;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.meta.RegionEpoch;
+import io.flaredb.proto.meta.Store;
+import io.flaredb.proto.pd.ClusterConfig;
+import io.flaredb.proto.pd.PdCheckpoint;
+import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.recovery.StoreReport;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+
+class RebuildPlanTest {
+    private static final Region ALL = region(1, "", "", 1, 1, 2, 3);
+    private static final PdCheckpoint THREE_STORES = checkpoint(4, 1, 2, 3);
+
+    @Test
+    void keepsTheNewestDescriptorTheSettingsAndTheLostStores() {
+        Region newer = region(1, "", "", 2, 1, 2, 4); // No checkpoint knows store 4.
+
+        RebuildPlan plan =
+                plan(Set.of(3L, 4L), report(1, THREE_STORES, ALL), report(2, THREE_STORES, newer));
+
+        ClusterState state = state(plan);
+        assertThat(state.regions().values())
+                .extracting(RegionRoute::getRegion)
+                .containsExactly(newer);
+        assertThat(state.stores()).containsOnlyKeys(1L, 2L, 3L, 4L);
+        assertThat(state.config().getPdMembers()).isEqualTo(5);
+        assertThat(plan.summary().getRegionsWithoutMajority()).isZero();
+    }
+
+    @Test
+    void timestampsStartAboveEveryBoundEveryClockAndTheFloor() {
+        long high = TimestampLayout.firstOf(1L << 42);
+        StoreReport plain = report(1, THREE_STORES, ALL);
+        StoreReport byBound = report(2, THREE_STORES.toBuilder().setTimestampBound(high).build());
+        StoreReport byClock = report(2, THREE_STORES).toBuilder().setClockMs(1L << 42).build();
+
+        assertThat(
+                        List.of(
+                                plan(Set.of(3L), plain, byBound),
+                                plan(Set.of(3L), plain, byClock),
+                                new RebuildPlan(List.of(plain), Set.of(2L, 3L), high)))
+                .extracting(plan -> plan.checkpoint().getTimestampBound())
+                .containsOnly(high + TimestampLayout.firstOf(3_600_000));
+    }
+
+    @Test
+    void repeatedRebuildStartsAboveAnInterruptedOne() {
+        RebuildPlan first = plan(Set.of(3L), report(1, THREE_STORES, ALL), report(2, THREE_STORES));
+
+        RebuildPlan second =
+                plan(Set.of(3L), report(1, THREE_STORES, ALL), report(2, first.checkpoint()));
+
+        assertThat(second.memberId()).isGreaterThan(first.memberId());
+        assertThat(second.checkpoint().getTimestampBound())
+                .isGreaterThan(first.checkpoint().getTimestampBound());
+        assertThat(state(second).nextPeerId()).isGreaterThan(state(first).nextPeerId());
+        assertThat(state(second).nextStoreId()).isGreaterThan(state(first).nextStoreId());
+    }
+
+    @Test
+    void storesWithoutACheckpointAreSufficient() {
+        ClusterState state =
+                state(plan(Set.of(2L, 3L), report(1, PdCheckpoint.getDefaultInstance(), ALL)));
+
+        assertThat(state.config().getReplicas()).isEqualTo(3);
+        assertThat(state.nextPeerId()).isGreaterThan(1_000_000);
+    }
+
+    @Test
+    void keyRangesWithoutAReplicaBecomeUnavailableRegionsWithNewIds() {
+        RebuildPlan plan = plan(Set.of(2L, 3L), report(1, THREE_STORES, region(2, "g", "p", 1, 1)));
+
+        assertThat(state(plan).regions().keySet())
+                .containsExactly(Bytes.EMPTY, Bytes.utf8("g"), Bytes.utf8("p"));
+        assertThat(state(plan).regionsOn(2))
+                .extracting(Region::getId)
+                .containsExactly(1_000_001L, 1_000_002L);
+        assertThat(plan.summary().getRegionsWithoutData()).isEqualTo(2);
+    }
+
+    @Test
+    void rejectsIncompleteOrInconsistentInput() {
+        StoreReport one = report(1, THREE_STORES, ALL);
+
+        assertThatThrownBy(() -> plan(Set.of(2L), one))
+                .hasMessageContaining("do not respond: 3 (host:3)");
+        assertThatThrownBy(() -> plan(Set.of(1L, 2L, 3L), one))
+                .hasMessageContaining("store 1 is running");
+        assertThatThrownBy(() -> plan(Set.of(2L, 3L, 9L), one))
+                .hasMessageContaining("knows store 9");
+        assertThatThrownBy(() -> plan(Set.of(2L, 3L), one, one))
+                .hasMessageContaining("store 1 runs at both");
+        assertThatThrownBy(() ->
+                        plan(
+                                Set.of(3L),
+                                one,
+                                report(2, THREE_STORES).toBuilder().setClusterId(8).build()))
+                .hasMessageContaining("belongs to cluster 8");
+        assertThatThrownBy(() ->
+                        plan(Set.of(3L), one, report(2, THREE_STORES, region(2, "g", "", 1, 2))))
+                .hasMessageContaining("overlap");
+        assertThatThrownBy(() ->
+                        plan(Set.of(), report(1, checkpoint(5, 1), ALL), report(2, THREE_STORES)))
+                .hasMessageContaining("store 2 at host:2 has been removed");
+    }
+
+    private static RebuildPlan plan(Set<Long> lost, StoreReport... reports) {
+        return new RebuildPlan(List.of(reports), lost, 0);
+    }
+
+    private static ClusterState state(RebuildPlan plan) {
+        MetadataCodec.StateBuilder builder = new MetadataCodec.StateBuilder();
+        plan.records(Map.of(), 0).forEach(builder::add);
+        return builder.build();
+    }
+
+    private static StoreReport report(long storeId, PdCheckpoint checkpoint, Region... regions) {
+        return StoreReport.newBuilder()
+                .setClusterId(7)
+                .setStore(store(storeId))
+                .setCheckpoint(checkpoint)
+                .addAllRegions(List.of(regions))
+                .build();
+    }
+
+    private static Store store(long id) {
+        return Store.newBuilder().setId(id).setAddress("host:" + id).build();
+    }
+
+    private static PdCheckpoint checkpoint(long nextStoreId, long... storeIds) {
+        PdCheckpoint.Builder checkpoint =
+                PdCheckpoint.newBuilder()
+                        .setNextStoreId(nextStoreId)
+                        .setConfig(ClusterConfig.newBuilder().setReplicas(3).setPdMembers(5));
+        for (long id : storeIds) {
+            checkpoint.addStoresBuilder().setStore(store(id));
+        }
+        return checkpoint.build();
+    }
+
+    private static Region region(
+            long id, String start, String end, long confVersion, long... storeIds) {
+        Region.Builder region =
+                Region.newBuilder()
+                        .setId(id)
+                        .setStartKey(ByteString.copyFromUtf8(start))
+                        .setEndKey(ByteString.copyFromUtf8(end))
+                        .setEpoch(
+                                RegionEpoch.newBuilder().setVersion(1).setConfVersion(confVersion));
+        for (long storeId : storeIds) {
+            region.addPeers(Peer.newBuilder().setId(10 * id + storeId).setStoreId(storeId));
+        }
+        return region.build();
+    }
+}

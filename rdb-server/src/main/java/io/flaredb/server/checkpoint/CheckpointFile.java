@@ -1,0 +1,175 @@
+package io.flaredb.server.checkpoint;
+
+import com.google.protobuf.InvalidProtocolBufferException;
+import io.flaredb.proto.pd.PdCheckpoint;
+import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.StorageException;
+import io.flaredb.storage.datadir.DataDirectory;
+import io.flaredb.storage.datadir.UninterruptibleFile;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.zip.CRC32C;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Keeps the latest checkpoint of the placement driver's metadata in a store's data directory. The
+ * file contains {@code [CRC-32C u32 BE][pdpb.PdCheckpoint]} and is replaced atomically.
+ * Thread-safe.
+ */
+public final class CheckpointFile implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(CheckpointFile.class);
+
+    static final String NAME = "PD_CHECKPOINT";
+
+    /** About a minute of timestamps. A rebuild adds an hour, so the stored bound may lag. */
+    private static final long MAX_BOUND_LAG = 60_000L << 18;
+
+    private final Path dataDir;
+    private final Runnable checkDirectory;
+    private final AtomicReference<PdCheckpoint> latest;
+    private final AtomicBoolean saving = new AtomicBoolean();
+    private final LogRateLimiter failureLog = new LogRateLimiter();
+
+    // Both fields are written while holding this object's monitor.
+    private volatile PdCheckpoint stored;
+    private boolean closed;
+
+    /**
+     * Reads the file, if it exists. The caller must have locked the directory.
+     *
+     * @param checkDirectory throws a {@link StorageException} if the directory has been replaced
+     * @throws StorageException if the file cannot be read or is corrupt
+     */
+    public CheckpointFile(Path dataDir, Runnable checkDirectory) {
+        this.dataDir = dataDir;
+        this.checkDirectory = checkDirectory;
+        this.stored = read(dataDir.resolve(NAME));
+        this.latest = new AtomicReference<>(stored);
+    }
+
+    private static PdCheckpoint read(Path file) {
+        if (!Files.exists(file)) {
+            return PdCheckpoint.getDefaultInstance();
+        }
+        try {
+            ByteBuffer content = ByteBuffer.wrap(Files.readAllBytes(file));
+            if (content.remaining() <= Integer.BYTES
+                    || content.getInt() != checksum(content.slice())) {
+                throw new InvalidProtocolBufferException("wrong checksum");
+            }
+            return PdCheckpoint.parseFrom(content);
+        } catch (InvalidProtocolBufferException e) {
+            throw new DataCorruptionException(
+                    file
+                            + " is corrupt; delete it, and the store receives a new one from the placement driver",
+                    e);
+        } catch (IOException e) {
+            throw DataDirectory.unusable(file, e);
+        }
+    }
+
+    private static int checksum(ByteBuffer bytes) {
+        CRC32C crc = new CRC32C();
+        crc.update(bytes);
+        return (int) crc.getValue();
+    }
+
+    /** Returns the latest checkpoint, which may not be durable yet. Empty if there is none. */
+    public PdCheckpoint latest() {
+        return latest.get();
+    }
+
+    /**
+     * Accepts the checkpoint of a heartbeat response, unless its generation is lower. Never blocks,
+     * because heartbeats must continue while the disk is stalled.
+     */
+    public void update(PdCheckpoint received) {
+        if (needsSave(offer(received)) && saving.compareAndSet(false, true)) {
+            Thread.ofVirtual().name("pd-checkpoint").start(this::saveLatest);
+        }
+    }
+
+    private PdCheckpoint offer(PdCheckpoint next) {
+        return latest.updateAndGet(
+                known -> next.getGeneration() < known.getGeneration() ? known : next);
+    }
+
+    private boolean needsSave(PdCheckpoint next) {
+        PdCheckpoint known = stored;
+        return next.getTimestampBound() - known.getTimestampBound() > MAX_BOUND_LAG
+                || !next.toBuilder()
+                        .setTimestampBound(known.getTimestampBound())
+                        .build()
+                        .equals(known);
+    }
+
+    private synchronized void saveLatest() {
+        try {
+            if (!closed) {
+                write(latest());
+            }
+        } catch (StorageException e) { // The next heartbeat retries.
+            if (failureLog.isDue()) {
+                LOG.warn("cannot save the placement driver's checkpoint: {}", e.getMessage());
+            }
+        } finally {
+            saving.set(false);
+        }
+    }
+
+    /**
+     * Starts a new generation, durably on return.
+     *
+     * @return false if the generation is not higher than the latest one, or the file is closed
+     * @throws StorageException if the file cannot be written
+     */
+    synchronized boolean startGeneration(PdCheckpoint first) {
+        if (closed || first.getGeneration() <= latest().getGeneration()) {
+            return false;
+        }
+        write(first);
+        offer(first);
+        return true;
+    }
+
+    private void write(PdCheckpoint checkpoint) {
+        checkDirectory.run();
+        byte[] message = checkpoint.toByteArray();
+        ByteBuffer content =
+                ByteBuffer.allocate(Integer.BYTES + message.length)
+                        .putInt(checksum(ByteBuffer.wrap(message)))
+                        .put(message)
+                        .flip();
+        Path temporary = dataDir.resolve(NAME + ".tmp");
+        try {
+            Files.deleteIfExists(temporary);
+            try (UninterruptibleFile file = UninterruptibleFile.open(temporary)) {
+                file.write(content, 0);
+                file.sync();
+            }
+            Files.move(temporary, dataDir.resolve(NAME), StandardCopyOption.ATOMIC_MOVE);
+            try (UninterruptibleFile entries = UninterruptibleFile.openReadOnly(dataDir)) {
+                entries.sync();
+            }
+        } catch (IOException e) {
+            throw DataDirectory.unusable(dataDir, e);
+        }
+        stored = checkpoint;
+    }
+
+    /**
+     * Waits for a write in progress and prevents later ones. Call it before the directory is
+     * unlocked.
+     */
+    @Override
+    public synchronized void close() {
+        closed = true;
+    }
+}

@@ -1,0 +1,49 @@
+package io.flaredb.server.checkpoint;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.proto.pd.PdCheckpoint;
+import io.flaredb.storage.DataCorruptionException;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class CheckpointFileTest {
+    private static final PdCheckpoint SECOND =
+            PdCheckpoint.newBuilder().setGeneration(2).setNextPeerId(9).build();
+
+    @TempDir Path directory;
+
+    @Test
+    void acceptsEachGenerationOnceAndIgnoresLowerOnesAfterARestart() {
+        try (CheckpointFile file = open()) {
+            assertThat(file.startGeneration(SECOND)).isTrue();
+        }
+        try (CheckpointFile file = open()) {
+            file.update(PdCheckpoint.newBuilder().setGeneration(1).setNextPeerId(99).build());
+
+            assertThat(file.latest()).isEqualTo(SECOND);
+            assertThat(file.startGeneration(SECOND)).isFalse();
+        }
+    }
+
+    @Test
+    void detectsCorruption() throws IOException {
+        try (CheckpointFile file = open()) {
+            file.startGeneration(SECOND);
+        }
+        Path path = directory.resolve(CheckpointFile.NAME);
+        byte[] content = Files.readAllBytes(path);
+        content[content.length - 1] ^= 1;
+        Files.write(path, content);
+
+        assertThatThrownBy(this::open).isInstanceOf(DataCorruptionException.class);
+    }
+
+    private CheckpointFile open() {
+        return new CheckpointFile(directory, () -> {});
+    }
+}
