@@ -19,6 +19,7 @@ import io.flaredb.client.VersionedValue;
 import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.CompactionResult;
 import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.tso.TimestampRange;
 import java.nio.file.Path;
@@ -465,6 +466,18 @@ abstract class FlareDbContract {
                             .extracting(RegionInfo::health)
                             .containsExactly(RegionInfo.Health.HEALTHY);
                 });
+    }
+
+    @Test
+    void reportsSettingsAndSchedulersAndKeepsItsOnlyStore() {
+        assertThat(db().cluster().settings().replicas()).isEqualTo(1);
+        assertThat(db().cluster().async().schedulers().join())
+                .extracting(SchedulerInfo::name)
+                .containsExactly("repair", "balance-replicas", "balance-leaders");
+        assertThatThrownBy(() -> db().cluster().decommissionStore(1))
+                .isInstanceOf(RequestRejectedException.class);
+        assertThatThrownBy(() -> db().cluster().setReplicas(3))
+                .isInstanceOf(RequestRejectedException.class);
     }
 
     @Test

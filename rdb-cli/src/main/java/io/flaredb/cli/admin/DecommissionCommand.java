@@ -22,7 +22,7 @@ import picocli.CommandLine.Parameters;
         name = "decommission",
         description = "Move all replicas off a store, so that it can be stopped.",
         footer =
-                "%nShows the progress on stderr and returns when the store is empty. The cluster"
+                "%nShows the progress on stderr and returns when the store is empty and its PD member, if any, has been replaced. The cluster"
                         + " continues if the command is interrupted; run it again to keep waiting."
                         + " Rejected if fewer stores than replicas per region would remain.")
 final class DecommissionCommand extends ClientCommand {

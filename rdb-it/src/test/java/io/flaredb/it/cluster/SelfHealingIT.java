@@ -12,6 +12,7 @@ import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.it.process.Node;
 import io.flaredb.it.process.NodeCluster;
+import io.flaredb.proto.pd.PdMember;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -87,6 +88,13 @@ class SelfHealingIT {
                 assertThat(drained.exitCode()).as(drained + " in " + cluster).isZero();
                 assertThat(drained.stderr()).contains("#] 3/3 replicas moved");
                 assertThat(replicasOn(db.cluster().regions(), leaving.storeId())).isZero();
+                assertThat(
+                                NodeCluster.clusterInfo(cluster.awaitPdLeader())
+                                        .orElseThrow()
+                                        .getMembersList())
+                        .extracting(PdMember::getAddress)
+                        .hasSize(3)
+                        .doesNotContain(leaving.spec().address());
                 leaving.stop();
                 checkData(cluster, db, load);
             }

@@ -53,7 +53,23 @@ final class ClusterObserver {
                 StepLimits.DEFAULT);
     }
 
-    List<StoreView> stores(ClusterState state) {
+    /** Returns the stores that {@linkplain #mayBeUp may be up}, as if they were. */
+    List<StoreView> storesAssumedUp(ClusterState state) {
+        return stores(state).stream()
+                .filter(this::mayBeUp)
+                .map(store ->
+                        new StoreView(
+                                store.id(),
+                                Liveness.UP,
+                                store.zone(),
+                                store.writable(),
+                                store.decommissioning(),
+                                store.successor(),
+                                store.flapping()))
+                .toList();
+    }
+
+    private List<StoreView> stores(ClusterState state) {
         return state.stores().keySet().stream().map(id -> store(state, id)).toList();
     }
 

@@ -7,6 +7,7 @@ import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.schedule.SchedulerKind;
+import io.flaredb.pd.schedule.Schedulers;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.GetConfigResponse;
 import io.flaredb.proto.pd.ListSchedulersResponse;
@@ -126,11 +127,11 @@ public final class SchedulingAdmin {
                 throw new PlacementDriverException.NotEnoughStores(
                         "the cluster has no regions yet; start its stores first");
             }
-            long usable = usableStores(state, 0);
-            if (replicas > config.getReplicas() && replicas > usable) {
+            int missing = missingStores(state, 0, replicas);
+            if (replicas > config.getReplicas() && missing > 0) {
                 throw new PlacementDriverException.NotEnoughStores(
                         "%d replicas need %d stores, but the number of stores that are up, writable and not decommissioned is %d; add stores first"
-                                .formatted(replicas, replicas, usable));
+                                .formatted(replicas, replicas, replicas - missing));
             }
             return config.toBuilder()
                     .setReplicas(replicas)
@@ -150,14 +151,18 @@ public final class SchedulingAdmin {
     public void decommission(long storeId) {
         change(state -> {
             StoreRecord store = requireStore(state, storeId);
-            long remaining = usableStores(state, storeId);
             int needed = Math.max(1, state.config().getReplicas());
-            if (store.isActive() && remaining < needed) {
+            int missing = missingStores(state, storeId, needed);
+            if (store.isActive() && missing > 0) {
                 throw new PlacementDriverException.NotEnoughStores(
                         "cannot decommission store %s: replicas is %d, but the number of other stores that are up, writable and not decommissioned is %d; add a store first"
-                                .formatted(Long.toUnsignedString(storeId), needed, remaining));
+                                .formatted(
+                                        Long.toUnsignedString(storeId), needed, needed - missing));
             }
-            return withLifecycle(state, store, SchedulingRound.drainingLifecycle(state, store));
+            return withLifecycle(
+                    state,
+                    store,
+                    SchedulingRound.drainingLifecycle(state, store, coordinator.observer()));
         });
     }
 
@@ -174,12 +179,10 @@ public final class SchedulingAdmin {
                         StoreLifecycle.STORE_LIFECYCLE_ACTIVE));
     }
 
-    private long usableStores(ClusterState state, long exceptStoreId) {
-        ClusterObserver observer = coordinator.observer();
-        return observer.stores(state).stream()
-                .filter(store -> store.id() != exceptStoreId && observer.mayBeUp(store))
-                .filter(store -> store.writable() && !store.decommissioning())
-                .count();
+    /** Returns how many more usable stores the replicas need, not counting one store. */
+    private int missingStores(ClusterState state, long exceptStoreId, int replicas) {
+        return Schedulers.storesMissingToDecommission(
+                exceptStoreId, coordinator.observer().storesAssumedUp(state), replicas);
     }
 
     private static Change withLifecycle(
