@@ -32,6 +32,7 @@ import java.util.UUID;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -136,7 +137,6 @@ class StepExecutionTest {
     }
 
     private void start(int stores, String... splitKeys) {
-        open();
         for (int store = 1; store <= stores; store++) {
             addStore(store);
             driver.bootstrap(bootstrap(driver.clusterId(), store, 3, splitKeys));
@@ -146,7 +146,8 @@ class StepExecutionTest {
         run(12);
     }
 
-    private void open() {
+    @BeforeEach
+    void open() {
         TimeSource clock =
                 new TimeSource(() -> 1_800_000_000_000L + nanos.get() / 1_000_000, nanos::get);
         node =
