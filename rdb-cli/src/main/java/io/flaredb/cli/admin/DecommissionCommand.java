@@ -13,6 +13,7 @@ import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo.Lifecycle;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.concurrent.locks.LockSupport;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -84,10 +85,8 @@ final class DecommissionCommand extends ClientCommand {
             long left = replicasLeft(cluster);
             total = Math.max(total, left);
             bar.update(total - left, total, obstacle(cluster).orElse(""));
-            try {
-                Thread.sleep(POLL_INTERVAL);
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
+            LockSupport.parkNanos(POLL_INTERVAL.toNanos());
+            if (Thread.currentThread().isInterrupted()) {
                 throw new CommandException(
                         ExitCode.FAILED, "interrupted; the decommissioning continues");
             }
