@@ -40,6 +40,7 @@ class SelfHealingIT {
             try (load) {
                 load.awaitWrites(200);
                 Node lost = cluster.awaitPdLeader();
+                long member = NodeCluster.clusterInfo(lost).orElseThrow().getResponder().getId();
                 lost.kill();
 
                 awaitRegions(
@@ -53,6 +54,7 @@ class SelfHealingIT {
                         .filteredOn(store -> store.id() == lost.storeId())
                         .extracting(StoreInfo::state)
                         .containsExactly(StoreInfo.State.DOWN);
+                PdMembershipIT.awaitThreeMembersWithout(member, cluster, db);
                 checkData(cluster, db, load);
             }
         }

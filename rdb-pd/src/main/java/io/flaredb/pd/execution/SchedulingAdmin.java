@@ -146,7 +146,7 @@ public final class SchedulingAdmin {
      *
      * @throws PlacementDriverException.NotFound if the store is not registered
      * @throws PlacementDriverException.NotEnoughStores if fewer usable stores than replicas would
-     *     remain
+     *     remain, or no node that can run PD
      */
     public void decommission(long storeId) {
         change(state -> {
@@ -159,10 +159,19 @@ public final class SchedulingAdmin {
                                 .formatted(
                                         Long.toUnsignedString(storeId), needed, needed - missing));
             }
-            return withLifecycle(
-                    state,
-                    store,
-                    SchedulingRound.drainingLifecycle(state, store, coordinator.observer()));
+            if (store.isActive()
+                    && SchedulingRound.runsManagedMember(state, store)
+                    && state.stores().values().stream()
+                            .noneMatch(other ->
+                                    other.id() != storeId
+                                            && other.pdCandidate()
+                                            && other.isActive()
+                                            && !other.address().isEmpty())) {
+                throw new PlacementDriverException.NotEnoughStores(
+                        "cannot decommission store %s: it runs a PD member, and no other node can run one; add a node first"
+                                .formatted(Long.toUnsignedString(storeId)));
+            }
+            return withLifecycle(state, store, SchedulingRound.drainingLifecycle(state, store));
         });
     }
 

@@ -7,7 +7,6 @@ import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.schedule.Schedulers;
 import io.flaredb.pd.schedule.Step;
 import io.flaredb.proto.pd.ClusterConfig;
-import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.ScheduledStep;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.storage.RawEntry;
@@ -32,7 +31,7 @@ final class SchedulingRound {
     static Change decide(ClusterState state, ClusterObserver observer, long nowMillis) {
         SchedulingRound round = new SchedulingRound(state);
         round.startSteps(Schedulers.plan(observer.cluster(state)), nowMillis);
-        round.updateLifecycles(observer);
+        round.updateLifecycles();
         round.endSurplusRemoval();
         return new Change(round.state, round.records);
     }
@@ -49,12 +48,12 @@ final class SchedulingRound {
         state = state.withSteps(steps);
     }
 
-    private void updateLifecycles(ClusterObserver observer) {
+    private void updateLifecycles() {
         for (StoreRecord store : state.stores().values()) {
             if (store.isActive()) {
                 continue;
             }
-            StoreRecord updated = store.withLifecycle(drainingLifecycle(state, store, observer));
+            StoreRecord updated = store.withLifecycle(drainingLifecycle(state, store));
             if (!updated.equals(store)) {
                 state = state.withStore(updated);
                 records.add(MetadataCodec.store(updated));
@@ -63,41 +62,23 @@ final class SchedulingRound {
     }
 
     /** Returns the lifecycle of a store that an operator has decommissioned. */
-    static StoreLifecycle drainingLifecycle(
-            ClusterState state, StoreRecord store, ClusterObserver observer) {
+    static StoreLifecycle drainingLifecycle(ClusterState state, StoreRecord store) {
         boolean isNeeded =
                 state.regionsOn(store.id()).findAny().isPresent()
                         || state.steps().values().stream()
                                 .anyMatch(step -> step.getTargetStoreId() == store.id())
-                        || awaitsMemberReplacement(state, store, observer);
+                        || runsManagedMember(state, store);
         return isNeeded
                 ? StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONING
                 : StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED;
     }
 
-    /**
-     * Returns whether the store's node runs a member of the placement driver that must be replaced
-     * before the node stops. A member without a possible replacement is only removed, unless it is
-     * the last one.
-     */
-    private static boolean awaitsMemberReplacement(
-            ClusterState state, StoreRecord store, ClusterObserver observer) {
-        List<String> members =
-                state.members().members().stream().map(PdMember::getAddress).toList();
-        if (state.config().getPdMembers() == 0
-                || !store.pdCandidate()
-                || !members.contains(store.address())) {
-            return false;
-        }
-        return members.size() == 1
-                || members.size() > state.config().getPdMembers()
-                || state.stores().values().stream()
-                        .filter(other ->
-                                other.pdCandidate()
-                                        && other.isActive()
-                                        && !members.contains(other.address()))
-                        .map(other -> observer.store(state, other.id()))
-                        .anyMatch(other -> observer.mayBeUp(other) && other.writable());
+    /** Returns whether the store's process runs a PD member that the leader replaces by itself. */
+    static boolean runsManagedMember(ClusterState state, StoreRecord store) {
+        return state.config().getPdMembers() > 0
+                && store.pdCandidate()
+                && state.members().members().stream()
+                        .anyMatch(member -> member.getAddress().equals(store.address()));
     }
 
     private void endSurplusRemoval() {

@@ -147,11 +147,13 @@ final class MemberMaintainer {
     private Condition condition(long id, @Nullable StoreStatus store) {
         Moment unavailable = unavailableSince.get(id);
         if (store != null && store.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_ACTIVE) {
-            return unavailable == null
-                            && store.getLifecycle()
-                                    == StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONING
-                    ? Condition.DRAINING
-                    : Condition.RETIRED;
+            boolean hasReplicas =
+                    term.metadata()
+                            .current()
+                            .regionsOn(store.getStore().getId())
+                            .findAny()
+                            .isPresent();
+            return unavailable == null && hasReplicas ? Condition.DRAINING : Condition.RETIRED;
         }
         // A node that was started on the wrong directory also looks wiped, but its store cannot
         // register. A later heartbeat therefore proves that the data is gone.

@@ -13,11 +13,9 @@ final class MemberPlanner {
         KEEP,
         /** The voter has exceeded the down time, or has lost its data. */
         FAILED,
-        /** The voter is up, and its store is being decommissioned. */
+        /** The voter is up, and its store is being decommissioned and still has replicas. */
         DRAINING,
-        /**
-         * Its store is decommissioned, or is being decommissioned while the voter is unavailable.
-         */
+        /** Its store is being decommissioned, and has no replicas left or is unavailable. */
         RETIRED
     }
 

@@ -10,12 +10,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.pd.PdOptions;
+import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore.Change;
-import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.pd.AddMemberRequest;
 import io.flaredb.proto.pd.ClusterConfig;
+import io.flaredb.proto.pd.DecommissionStoreRequest;
 import io.flaredb.proto.pd.GetTsoRequest;
 import io.flaredb.proto.pd.ListMembersRequest;
 import io.flaredb.proto.pd.PdMemberState;
@@ -43,13 +44,18 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
+@Execution(ExecutionMode.CONCURRENT)
 class MembershipTest {
-    private static final long CLUSTER = 77;
+    /** Raft registers groups per process, so concurrent tests need different clusters. */
+    private static final AtomicLong CLUSTER_IDS = new AtomicLong(770_000);
 
     @TempDir Path directory;
 
     private final List<MemberProcess> processes = new CopyOnWriteArrayList<>();
+    private final long cluster = CLUSTER_IDS.incrementAndGet();
     private final AtomicLong skippedNanos = new AtomicLong();
     private PdOptions options =
             PdOptions.defaults()
@@ -102,7 +108,7 @@ class MembershipTest {
         assertThatThrownBy(() -> add(foreign.address()))
                 .hasMessageContainingAll("FAILED_PRECONDITION", "it belongs to cluster 5");
         assertThatThrownBy(() -> add(joinsForeign.address()))
-                .hasMessageContaining("its --join list does not lead to cluster 77");
+                .hasMessageContaining("its --join list does not lead to cluster " + cluster);
         assertThatThrownBy(() -> add(stopped.address()))
                 .hasMessageContaining("start 'flaredb pd --join' there first");
         assertThatThrownBy(() -> add(new HostAndPort("localhost", joinsForeign.address().port())))
@@ -205,16 +211,53 @@ class MembershipTest {
 
         MemberProcess returned = start("c", c.address().port(), a);
         transferTo(a);
-        a.node.leaderTerm()
-                .metadata()
-                .change(state -> {
-                    StoreRecord store =
-                            Objects.requireNonNull(state.storeAt(a.address().toString()))
-                                    .withLifecycle(StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONING);
-                    return new Change(state.withStore(store), List.of(MetadataCodec.store(store)));
-                });
+        long leaving = register(a);
+        onLeader(stub ->
+                stub.decommissionStore(
+                        DecommissionStoreRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setStoreId(leaving)
+                                .build()));
         awaitMembersWhile(this::registerAll, b, wiped, returned);
         eventually().until(() -> !a.node.isInitialized());
+    }
+
+    @Test
+    void aStoreIsDecommissionedOnlyAfterItsMemberHasBeenReplaced() {
+        MemberProcess a = create("a", 1);
+        DecommissionStoreRequest request =
+                DecommissionStoreRequest.newBuilder()
+                        .setClusterId(cluster)
+                        .setStoreId(register(a))
+                        .build();
+        onLeader(stub ->
+                stub.registerStore(
+                        RegisterStoreRequest.newBuilder()
+                                .setStoreUuid(ByteString.copyFromUtf8("standalone-store"))
+                                .setAddress("127.0.0.1:1")
+                                .build()));
+        assertThatThrownBy(() -> onLeader(stub -> stub.decommissionStore(request)))
+                .hasMessageContaining("no other node can run one");
+
+        MemberProcess b = start("b", 0, a);
+
+        ClusterState done =
+                eventually()
+                        .until(
+                                () -> {
+                                    registerAll();
+                                    // Without region heartbeats, only this call updates the
+                                    // lifecycle.
+                                    onLeader(stub -> stub.decommissionStore(request));
+                                    return b.node.state();
+                                },
+                                state ->
+                                        state.stores().values().stream()
+                                                .anyMatch(store ->
+                                                        store.lifecycle()
+                                                                == StoreLifecycle
+                                                                        .STORE_LIFECYCLE_DECOMMISSIONED));
+        assertThat(done.members().members()).containsExactly(b.node.info().getResponder());
     }
 
     private MemberProcess start(String name, int port, MemberProcess... join) {
@@ -231,7 +274,7 @@ class MembershipTest {
     private MemberProcess create(String name, int pdMembers) {
         MemberProcess process = start(name, 0);
         process.node.createCluster(
-                CLUSTER,
+                cluster,
                 1,
                 List.of(
                         MetadataCodec.config(
@@ -259,7 +302,7 @@ class MembershipTest {
                     MemberProcess leader =
                             running()
                                     .filter(process ->
-                                            process.node.clusterId() == CLUSTER
+                                            process.node.clusterId() == cluster
                                                     && process.node.currentTerm() != null)
                                     .findFirst()
                                     .orElseThrow();
@@ -279,7 +322,7 @@ class MembershipTest {
         return onLeader(stub ->
                         stub.addMember(
                                 AddMemberRequest.newBuilder()
-                                        .setClusterId(CLUSTER)
+                                        .setClusterId(cluster)
                                         .setAddress(address.toString())
                                         .build()))
                 .getMember()
@@ -290,7 +333,7 @@ class MembershipTest {
         onLeader(stub ->
                 stub.removeMember(
                         RemoveMemberRequest.newBuilder()
-                                .setClusterId(CLUSTER)
+                                .setClusterId(cluster)
                                 .setMemberId(id)
                                 .build()));
     }
@@ -300,7 +343,7 @@ class MembershipTest {
         onLeader(stub ->
                 stub.transferPdLeader(
                         TransferPdLeaderRequest.newBuilder()
-                                .setClusterId(CLUSTER)
+                                .setClusterId(cluster)
                                 .setMemberId(target.node.memberId())
                                 .build()));
         eventually().until(() -> target.node.currentTerm() != null);
@@ -334,7 +377,7 @@ class MembershipTest {
     private List<PdMemberStatus> list() {
         return onLeader(stub ->
                         stub.listMembers(
-                                ListMembersRequest.newBuilder().setClusterId(CLUSTER).build()))
+                                ListMembersRequest.newBuilder().setClusterId(cluster).build()))
                 .getMembersList();
     }
 
