@@ -159,9 +159,8 @@ public final class KvStateMachine {
                     }
                     case RaftCommand.RenewVersions(var keys) -> {
                         results.add(renewVersions(batch.beginEntry(entry.index()), keys));
-                        batch
-                                .commit(); // the entry is small, but the values that it rewrites
-                                           // may be large
+                        // The entry is small, but the values that it rewrites may be large.
+                        batch.commit();
                         return;
                     }
                     case RaftCommand.UpdateRegion(Bytes descriptor) -> {
