@@ -101,6 +101,7 @@ final class AotTrainCommand implements Callable<Integer> {
                         InputStream.nullInputStream(),
                         new StdoutWriter(OutputStream.nullOutputStream()),
                         CliEnvironment.of(spec).err(),
+                        CliEnvironment.of(spec).log(),
                         Map.of());
         int code = Main.run(environment, words.toArray(String[]::new));
         if (code != ExitCode.OK.number()) {

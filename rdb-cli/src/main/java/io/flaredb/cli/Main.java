@@ -35,7 +35,7 @@ public final class Main {
             // Off by default: a log would only duplicate the command's own error message.
             Logging.configure(
                     LogLevel.ofEnvironment(environment.variables(), LogLevel.OFF),
-                    environment.err());
+                    environment.log());
             CommandLine line = commandLine(environment, errors, args);
             int exitCode = line.execute(args);
             if (exitCode == ExitCode.OK.number()) {

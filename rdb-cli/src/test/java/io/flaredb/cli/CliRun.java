@@ -38,6 +38,8 @@ public record CliRun(int exitCode, String out, String err) {
                         new ByteArrayInputStream(stdin),
                         new StdoutWriter(out),
                         new PrintStream(err, true, UTF_8),
+                        // The log would contain the events of concurrent tests.
+                        new PrintStream(OutputStream.nullOutputStream(), true, UTF_8),
                         env);
         int exitCode = Main.run(environment, args);
         return new CliRun(exitCode, "", err.toString(UTF_8));

@@ -24,7 +24,8 @@ class HelpTest {
     static Stream<String> commands() {
         List<String> commands = new ArrayList<>();
         CliEnvironment none =
-                new CliEnvironment(System.in, new StdoutWriter(System.out), System.err, Map.of());
+                new CliEnvironment(
+                        System.in, new StdoutWriter(System.out), System.err, System.err, Map.of());
         addAll("", Subcommands.attachTo(new FlaredbCommand(none)), commands);
         return commands.stream();
     }

@@ -7,6 +7,7 @@ import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.StdoutWriter;
 import java.io.ByteArrayOutputStream;
 import java.io.InputStream;
+import java.io.OutputStream;
 import java.io.PrintStream;
 import java.time.Duration;
 import java.util.Map;
@@ -30,6 +31,8 @@ public final class InProcessDaemon implements AutoCloseable {
                         InputStream.nullInputStream(),
                         new StdoutWriter(out),
                         new PrintStream(err, true, UTF_8),
+                        // The log would contain the events of concurrent tests.
+                        new PrintStream(OutputStream.nullOutputStream(), true, UTF_8),
                         Map.of());
         thread =
                 Thread.ofPlatform()

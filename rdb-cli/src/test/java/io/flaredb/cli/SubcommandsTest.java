@@ -40,7 +40,8 @@ class SubcommandsTest {
 
     private static Set<String> registered(String words) {
         CliEnvironment none =
-                new CliEnvironment(System.in, new StdoutWriter(System.out), System.err, Map.of());
+                new CliEnvironment(
+                        System.in, new StdoutWriter(System.out), System.err, System.err, Map.of());
         return Subcommands.attachTo(new FlaredbCommand(none), words.split(" "))
                 .getSubcommands()
                 .keySet();

@@ -83,7 +83,11 @@ public final class StoreServer implements AutoCloseable {
                 };
         node = StoreNode.open(dataDir, options, this.onFatal);
         try {
-            checkpoints = new CheckpointFile(dataDir, node.engine()::checkDirectoryNotReplaced);
+            checkpoints =
+                    new CheckpointFile(
+                            dataDir,
+                            node.engine()::checkDirectoryNotReplaced,
+                            options.environment().clock());
         } catch (RuntimeException e) {
             node.close();
             throw e;

@@ -102,7 +102,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
     public final Integer call() {
         rejectClientOptions();
         CliEnvironment environment = CliEnvironment.of(spec);
-        Logging.configure(logLevel(environment), environment.err());
+        Logging.configure(logLevel(environment), environment.log());
         if (child) {
             ParentProcessMonitor.start(environment.in());
         }

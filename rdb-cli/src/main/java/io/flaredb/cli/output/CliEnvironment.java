@@ -14,10 +14,16 @@ import picocli.CommandLine.Model.CommandSpec;
  *
  * @param in the source of {@code --value-file -}
  * @param out receives results
- * @param err receives diagnostics and logs, in UTF-8
+ * @param err receives diagnostics, in UTF-8
+ * @param log receives the log of the whole process, which includes the events of other invocations
+ *     that run in it
  */
 public record CliEnvironment(
-        InputStream in, StdoutWriter out, PrintStream err, Map<String, String> variables) {
+        InputStream in,
+        StdoutWriter out,
+        PrintStream err,
+        PrintStream log,
+        Map<String, String> variables) {
     /** Implemented by the root command, so that every subcommand can find the environment. */
     public interface Provider {
         CliEnvironment environment();
@@ -30,11 +36,14 @@ public record CliEnvironment(
 
     /** Returns the environment of this process. Stdout is buffered until it is flushed. */
     public static CliEnvironment ofProcess() {
+        PrintStream stderr =
+                new PrintStream(
+                        new FileOutputStream(FileDescriptor.err), true, StandardCharsets.UTF_8);
         return new CliEnvironment(
                 new FileInputStream(FileDescriptor.in),
                 new StdoutWriter(new FileOutputStream(FileDescriptor.out)),
-                new PrintStream(
-                        new FileOutputStream(FileDescriptor.err), true, StandardCharsets.UTF_8),
+                stderr,
+                stderr,
                 System.getenv());
     }
 }

@@ -13,23 +13,42 @@ import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.server.PlacementDriverServer;
+import io.flaredb.proto.meta.Store;
+import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.proto.pd.RegisterStoreRequest;
+import io.flaredb.proto.recovery.FencePdRequest;
+import io.flaredb.proto.recovery.FencePdResponse;
+import io.flaredb.proto.recovery.GetGenerationRequest;
+import io.flaredb.proto.recovery.GetGenerationResponse;
+import io.flaredb.proto.recovery.GetStoreReportRequest;
+import io.flaredb.proto.recovery.StoreCheckpointGrpc;
+import io.flaredb.proto.recovery.StoreReport;
+import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
+import io.grpc.BindableService;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.Status;
+import io.grpc.stub.StreamObserver;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -49,6 +68,8 @@ class RecoverPdCommandTest {
 
     private final List<AutoCloseable> opened = new ArrayList<>();
     private final Queue<Throwable> fatal = new ConcurrentLinkedQueue<>();
+    private final long startNanos = System.nanoTime();
+    private volatile long storeClockLimit = Long.MAX_VALUE;
     private PlacementDriverServer oldPd;
     private PlacementDriverServer newPd;
     private StoreServer store;
@@ -140,6 +161,146 @@ class RecoverPdCommandTest {
         assertThat(next.get()).isGreaterThan(timestamp);
     }
 
+    @Test
+    void storeRejectsAFenceDuringAnElection() throws Exception {
+        storeClockLimit =
+                storeNanos(); // However long the election takes, it is short for the store.
+        close(oldPd);
+
+        OneShotCall<FencePdResponse> aborted = fence(Duration.ofMillis(500));
+        assertThat(aborted.await()).isNull();
+        OneShotCall<FencePdResponse> waiting = fence(InProcessDaemon.DEADLINE);
+        oldPd = startOldPd(oldPd.address());
+
+        assertThat(waiting.await()).isNull();
+        assertThat(waiting.status().getDescription()).isEqualTo("store 1 can reach a PD leader");
+        assertThat(storeGeneration()).isZero();
+        assertThat(fatal).isEmpty();
+    }
+
+    @Test
+    void fencesNoStoreIfAnotherStoreReachesALeaderAfterItsReport() throws Exception {
+        close(oldPd);
+        BindableService secondStore =
+                new StoreCheckpointGrpc.StoreCheckpointImplBase() {
+                    @Override
+                    public void getStoreReport(
+                            GetStoreReportRequest request, StreamObserver<StoreReport> out) {
+                        out.onNext(
+                                StoreReport.newBuilder()
+                                        .setClusterId(store.node().assignedIdentity().clusterId())
+                                        .setStore(
+                                                Store.newBuilder()
+                                                        .setId(2)
+                                                        .setAddress("127.0.0.1:1"))
+                                        .build());
+                        out.onCompleted();
+                    }
+
+                    @Override
+                    public void fencePd(
+                            FencePdRequest request, StreamObserver<FencePdResponse> out) {
+                        out.onError(
+                                Status.FAILED_PRECONDITION
+                                        .withDescription("store 2 can reach a PD leader")
+                                        .asException());
+                    }
+                };
+        RpcServer second =
+                open(
+                        RpcServer.start(
+                                ANY_PORT,
+                                ServerEnvironment.DEFAULT,
+                                List.of(secondStore),
+                                Duration.ZERO,
+                                new EventLoops()));
+
+        CliRun run = recover("--stores=" + second.address(), "--confirm");
+
+        assertThat(storeGeneration()).isZero();
+        assertThat(run.err()).contains("store 2 can reach a PD leader", "nothing was changed");
+        assertThat(run.exitCode()).isEqualTo(1);
+    }
+
+    @Test
+    @Tag("full")
+    void keepsTheBanOfARegionRecovery() throws Exception {
+        oldPd.node().leader().registerStore(newStore());
+        close(oldPd); // A new leader does not report store 2 as up.
+        oldPd = startOldPd(oldPd.address());
+        assertThat(
+                        CliRun.words(
+                                        "recover regions --lost-stores 2 --confirm --endpoints "
+                                                + oldPd.address())
+                                .err())
+                .isEmpty();
+        await().atMost(InProcessDaemon.DEADLINE)
+                .until(() -> store.node().banDetector().lostStores().contains(2L));
+        close(oldPd);
+
+        assertThat(recover("--confirm").err()).isEmpty();
+
+        assertThat(newPd.node().leader().checkpoint().getLostStoreIdsList()).containsExactly(2L);
+    }
+
+    @Test
+    @Tag("full")
+    void rejectsAStoreWhoseDirectoryWasRolledBack() throws Exception {
+        close(store);
+        Path original = directory.resolve("store");
+        try (Stream<Path> files = Files.walk(original)) {
+            for (Path file : files.toList()) {
+                Files.copy(file, directory.resolve("copy").resolve(original.relativize(file)));
+            }
+        }
+        store = listen(store.address(), InProcessDaemon.DEADLINE);
+        store.join();
+        long before = store.node().engine().replicas().durableLogPosition();
+        open(FlareDb.connect(oldPd.address().toString())).cas().put(KEY, KEY);
+        await().atMost(InProcessDaemon.DEADLINE)
+                .until(() -> oldPd.node().leader().checkpoint().getLogPositionsOrThrow(1) > before);
+        close(store);
+        StoreServer witness = listen("witness", ANY_PORT, InProcessDaemon.DEADLINE);
+        witness.join();
+        await().atMost(InProcessDaemon.DEADLINE)
+                .until(() -> Files.exists(directory.resolve("witness/PD_CHECKPOINT")));
+        close(oldPd);
+        store = listen("copy", store.address(), InProcessDaemon.DEADLINE);
+
+        assertThat(recover("--stores=" + witness.address(), "--confirm").err())
+                .contains("store 1 at " + store.address() + " has lost acknowledged writes");
+        assertThat(storeGeneration()).isZero();
+    }
+
+    private OneShotCall<FencePdResponse> fence(Duration timeout) {
+        return OneShotCall.start(
+                store.address(),
+                InsecureChannelCredentials.create(),
+                StoreCheckpointGrpc.getFencePdMethod(),
+                FencePdRequest.newBuilder()
+                        .setClusterId(store.node().assignedIdentity().clusterId())
+                        .setStoreId(1)
+                        .setCheckpoint(PdCheckpoint.newBuilder().setGeneration(1))
+                        .build(),
+                timeout);
+    }
+
+    private long storeGeneration() {
+        OneShotCall<GetGenerationResponse> call =
+                OneShotCall.start(
+                        store.address(),
+                        InsecureChannelCredentials.create(),
+                        StoreCheckpointGrpc.getGetGenerationMethod(),
+                        GetGenerationRequest.getDefaultInstance(),
+                        InProcessDaemon.DEADLINE);
+        return Objects.requireNonNull(call.await()).getGeneration();
+    }
+
+    /** Runs faster than real time, which shortens the wait for a sustained outage of the PD. */
+    private long storeNanos() {
+        return Math.min(storeClockLimit, 50 * (System.nanoTime() - startNanos));
+    }
+
     private static RegisterStoreRequest newStore() {
         return RegisterStoreRequest.newBuilder()
                 .setStoreUuid(ByteString.copyFrom(new byte[16]))
@@ -160,12 +321,20 @@ class RecoverPdCommandTest {
     }
 
     private StoreServer listen(HostAndPort address, Duration joinTimeout) {
+        return listen("store", address, joinTimeout);
+    }
+
+    private StoreServer listen(String name, HostAndPort address, Duration joinTimeout) {
+        TimeSource clock = new TimeSource(System::currentTimeMillis, this::storeNanos);
         return open(
                 StoreServer.listen(
-                        directory.resolve("store"),
+                        directory.resolve(name),
                         ServerAddress.of(address),
                         List.of(oldPd.address(), newPd.address()),
-                        StoreOptions.defaults().withJoinTimeout(joinTimeout),
+                        StoreOptions.defaults()
+                                .withJoinTimeout(joinTimeout)
+                                .withHeartbeatInterval(Duration.ofMillis(100))
+                                .withEnvironment(ServerEnvironment.DEFAULT.withClock(clock)),
                         List.of(),
                         fatal::add));
     }

@@ -6,12 +6,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.spi.LoggingEvent;
 import ch.qos.logback.classic.spi.ThrowableProxy;
+import io.flaredb.cli.InProcessDaemon;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.PrintStream;
+import java.nio.file.Path;
 import java.time.Instant;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Isolated;
 import org.slf4j.LoggerFactory;
 
@@ -57,6 +60,17 @@ class LoggingTest {
     @Test
     void writesNothingWhenOff() {
         assertThat(logAt(LogLevel.OFF)).isEmpty();
+    }
+
+    @Test
+    void inProcessDaemonDoesNotCaptureTheLogOfOtherTests(@TempDir Path directory) throws Exception {
+        try (InProcessDaemon pd =
+                InProcessDaemon.start("pd", "--addr=127.0.0.1:0", "--data-dir=" + directory)) {
+            LoggerFactory.getLogger("io.flaredb.x").warn("warning of another test");
+
+            assertThat(pd.out()).contains("ready");
+            assertThat(pd.err()).isEmpty();
+        }
     }
 
     private static String logAt(LogLevel level) {

@@ -113,7 +113,7 @@ record StoreRegistration(
         StoreRecord known = state.storeOf(uuid);
         if (clusterId == ourClusterId && state.recovery().lostStoreIds().contains(storeId)) {
             throw new PlacementDriverException.WrongCluster(
-                    "store %s was declared lost by 'recover regions'; its data directory cannot be used again, so start with a new one"
+                    "store %s was declared lost by 'flaredb recover'; its data directory cannot be used again, so start with a new one"
                             .formatted(Long.toUnsignedString(storeId)));
         }
         checkIdentity(known, ourClusterId);

@@ -95,9 +95,11 @@ public final class MetadataStore implements HighWaterMarkStore {
                                 UnsignedLongs.max(highWaterMark, current.recovery().versionBase()))
                         .setNextStoreId(current.nextStoreId())
                         .setNextPeerId(current.nextPeerId())
-                        .setConfig(current.config());
+                        .setConfig(current.config())
+                        .addAllLostStoreIds(current.recovery().lostStoreIds());
         for (StoreRecord store : current.stores().values()) {
             checkpoint
+                    .putLogPositions(store.id(), store.stats().getLogPosition())
                     .addStoresBuilder()
                     .setStore(store.descriptor())
                     .setReplacedBy(store.replacedBy())

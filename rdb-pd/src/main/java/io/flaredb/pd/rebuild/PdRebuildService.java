@@ -32,6 +32,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -42,7 +43,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Every surviving store durably accepts the new generation and its counters before the member is
  * created. An interrupted rebuild can therefore be repeated: it starts yet another generation, with
- * higher counters.
+ * higher counters. One fenced store is enough to stop the old PD, so no store is fenced until all
+ * have accepted a dry run.
  */
 public final class PdRebuildService extends PdRecoveryGrpc.PdRecoveryImplBase {
     private static final Logger LOG = LoggerFactory.getLogger(PdRebuildService.class);
@@ -51,8 +53,8 @@ public final class PdRebuildService extends PdRecoveryGrpc.PdRecoveryImplBase {
     private static final int MAX_ADDRESS_LENGTH = 260;
     private static final int MAX_CONCURRENT_CALLS = 256;
 
-    /** A store first waits for its own calls to the lost PD to time out. */
-    private static final Duration STORE_TIMEOUT = Duration.ofSeconds(15);
+    /** A store first probes the lost PD for 5 s, and each probe may have to time out. */
+    private static final Duration STORE_TIMEOUT = Duration.ofSeconds(20);
 
     private final AtomicBoolean running = new AtomicBoolean();
     private final PdNode node;
@@ -83,7 +85,7 @@ public final class PdRebuildService extends PdRecoveryGrpc.PdRecoveryImplBase {
                 .name("pd-rebuild")
                 .start(() -> {
                     try {
-                        out.onNext(rebuildExclusively(request));
+                        out.onNext(rebuildExclusively(request, call::isCancelled));
                         out.onCompleted();
                     } catch (StatusRuntimeException e) {
                         out.onError(e);
@@ -96,15 +98,16 @@ public final class PdRebuildService extends PdRecoveryGrpc.PdRecoveryImplBase {
     }
 
     /** Ends before the response is sent, so that the caller's next request is accepted. */
-    private RebuildPdResponse rebuildExclusively(RebuildPdRequest request) {
+    private RebuildPdResponse rebuildExclusively(
+            RebuildPdRequest request, BooleanSupplier isCancelled) {
         try {
-            return rebuild(request);
+            return rebuild(request, isCancelled);
         } finally {
             running.set(false);
         }
     }
 
-    private RebuildPdResponse rebuild(RebuildPdRequest request) {
+    private RebuildPdResponse rebuild(RebuildPdRequest request, BooleanSupplier isCancelled) {
         List<HostAndPort> seeds = validate(request);
         if (ownStore == null && node.isInitialized()) {
             throw RebuildPlan.rejected(
@@ -129,7 +132,12 @@ public final class PdRebuildService extends PdRecoveryGrpc.PdRecoveryImplBase {
                             .formatted(node.advertisedAddress()));
         }
         if (request.getConfirm()) {
-            Map<Long, RegisterStoreRequest> registrations = fence(plan, reports);
+            var _ = fence(plan, reports, /* dryRun= */ true);
+            if (isCancelled.getAsBoolean()) {
+                throw aborted("the request was cancelled before any store was fenced");
+            }
+            Map<Long, RegisterStoreRequest> registrations =
+                    fence(plan, reports, /* dryRun= */ false);
             node.replaceCluster(
                     plan.clusterId(), plan.memberId(), plan.records(registrations, nowMillis()));
             LOG.warn(
@@ -224,7 +232,7 @@ public final class PdRebuildService extends PdRecoveryGrpc.PdRecoveryImplBase {
 
     /** Returns the registration of each store, by store ID. */
     private Map<Long, RegisterStoreRequest> fence(
-            RebuildPlan plan, Map<HostAndPort, StoreReport> reports) {
+            RebuildPlan plan, Map<HostAndPort, StoreReport> reports, boolean dryRun) {
         Map<Long, RegisterStoreRequest> registrations = new HashMap<>();
         for (var batch : Iterables.partition(reports.entrySet(), MAX_CONCURRENT_CALLS)) {
             List<OneShotCall<FencePdResponse>> calls =
@@ -237,10 +245,16 @@ public final class PdRebuildService extends PdRecoveryGrpc.PdRecoveryImplBase {
                                                     .setClusterId(plan.clusterId())
                                                     .setStoreId(store.getValue().getStore().getId())
                                                     .setCheckpoint(plan.checkpoint())
+                                                    .setDryRun(dryRun)
                                                     .build()))
                             .toList();
             for (OneShotCall<FencePdResponse> call : calls) {
                 FencePdResponse response = call.await();
+                if (response == null && dryRun) {
+                    throw RebuildPlan.rejected(
+                            "the store at %s cannot fence the old placement driver: %s; nothing was changed, so repeat the recovery if the placement driver is still lost"
+                                    .formatted(call.address(), call.describeFailure()));
+                }
                 if (response == null) {
                     throw aborted(
                             "cannot fence the old placement driver on the store at %s: %s"

@@ -1,8 +1,10 @@
 package io.flaredb.pd.rebuild;
 
+import com.google.common.collect.Maps;
 import com.google.common.primitives.UnsignedLongs;
 import com.google.protobuf.ByteString;
 import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.metadata.RecoveryState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.tso.TimestampLayout;
 import io.flaredb.proto.connect.PdGeneration;
@@ -33,6 +35,7 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.UUID;
 import java.util.function.BinaryOperator;
 import java.util.function.ToLongFunction;
@@ -73,6 +76,8 @@ final class RebuildPlan {
     private final PdCheckpoint newest;
     private final NavigableMap<Long, StoreStatus> stores = new TreeMap<>();
     private final List<Region> regions = new ArrayList<>();
+    private final Set<Long> banned = new TreeSet<>();
+    private final RecoveryState recovery;
     private final PdCheckpoint checkpoint;
     private long nextPeerId;
     private long nextRegionId;
@@ -89,11 +94,18 @@ final class RebuildPlan {
     RebuildPlan(Collection<StoreReport> storeReports, Set<Long> lost, long timestampFloor) {
         clusterId = storeReports.iterator().next().getClusterId();
         storeReports.forEach(this::addReport);
+        // A banned store may have the newest checkpoint, from a former PD that does not know the
+        // ban.
+        storeReports.forEach(report -> banned.addAll(report.getCheckpoint().getLostStoreIdsList()));
+        storeReports.forEach(this::checkNotBanned);
+        checkNoStoreIsRolledBack();
         newest = newestCheckpoint(storeReports);
         long generation = newest.getGeneration() + 1;
         List<Region> reported = newestDescriptors();
         collectStores(reported);
         checkAllStoresAreAccountedFor(lost);
+        // No version base is needed, because the new timestamps are above all earlier bases.
+        recovery = RecoveryState.NONE.withBanned(banned, 0).withBanned(new TreeSet<>(lost), 0);
 
         long highestPeerId =
                 reported.stream()
@@ -121,6 +133,11 @@ final class RebuildPlan {
                         .setNextPeerId(nextPeerId)
                         .clearStores()
                         .addAllStores(stores.values())
+                        .clearLostStoreIds()
+                        .addAllLostStoreIds(recovery.lostStoreIds())
+                        .clearLogPositions()
+                        .putAllLogPositions(
+                                Maps.transformValues(reports, StoreReport::getLogPosition))
                         .build();
     }
 
@@ -148,6 +165,40 @@ final class RebuildPlan {
                                     other.getStore().getAddress(),
                                     store.getAddress()));
         }
+    }
+
+    private void checkNotBanned(StoreReport report) {
+        Store store = report.getStore();
+        if (banned.contains(store.getId())) {
+            throw rejected(
+                    "store %d at %s was declared lost by an earlier recovery; stop it"
+                            .formatted(store.getId(), store.getAddress()));
+        }
+    }
+
+    /**
+     * Applies the check of a store registration, with the log positions in the checkpoints. A
+     * store's own checkpoint is rolled back with its log, so the check needs a second store.
+     */
+    private void checkNoStoreIsRolledBack() {
+        Map<Long, Long> reached = new HashMap<>();
+        for (StoreReport report : reports.values()) {
+            report.getCheckpoint()
+                    .getLogPositionsMap()
+                    .forEach((id, position) -> reached.merge(id, position, Math::max));
+        }
+        reports.forEach((id, report) -> {
+            long known = reached.getOrDefault(id, 0L);
+            if (report.getLogPosition() < known && !report.getAllowDataLoss()) {
+                throw rejected(
+                        "store %d at %s has lost acknowledged writes: its log position is %d, but it has reported %d before; stop it and add it to --lost-stores, or restart it with --unsafe-allow-data-loss"
+                                .formatted(
+                                        id,
+                                        report.getStore().getAddress(),
+                                        report.getLogPosition(),
+                                        known));
+            }
+        });
     }
 
     private long highest(ToLongFunction<PdCheckpoint> counter) {
@@ -239,7 +290,8 @@ final class RebuildPlan {
                         .map(StoreStatus::getStore)
                         .filter(store ->
                                 !reports.containsKey(store.getId())
-                                        && !lost.contains(store.getId()))
+                                        && !lost.contains(store.getId())
+                                        && !banned.contains(store.getId()))
                         .map(store ->
                                 store.getId()
                                         + (store.getAddress().isEmpty()
@@ -371,6 +423,7 @@ final class RebuildPlan {
         records.add(MetadataCodec.tsoHighWaterMark(checkpoint.getTimestampBound()));
         records.add(MetadataCodec.nextStoreId(checkpoint.getNextStoreId()));
         records.add(MetadataCodec.nextPeerId(checkpoint.getNextPeerId()));
+        records.add(MetadataCodec.lostStores(recovery));
         if (checkpoint.getConfig().getReplicas()
                 != 0) { // Otherwise it is derived from the regions.
             records.add(

@@ -29,7 +29,6 @@ import java.util.TreeSet;
 import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 import java.util.function.LongUnaryOperator;
-import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -41,7 +40,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class RecoveryCoordinator {
     private static final Logger LOG = LoggerFactory.getLogger(RecoveryCoordinator.class);
-    private static final int MAX_LOST_STORES = 4_096;
     private static final int RECOVERIES_PER_HEARTBEAT = 64;
     private static final int RECOVERIES_PER_COMMIT = 256;
 
@@ -81,10 +79,11 @@ public final class RecoveryCoordinator {
      */
     public synchronized RecoverRegionsResponse recover(RecoverRegionsRequest request) {
         if (request.getLostStoreIdsCount() < 1
-                || request.getLostStoreIdsCount() > MAX_LOST_STORES) {
+                || request.getLostStoreIdsCount() > RecoveryState.MAX_LOST_STORES) {
             throw new PlacementDriverException.InvalidRequest(
                     "%d lost stores were given; the count must be between 1 and %d"
-                            .formatted(request.getLostStoreIdsCount(), MAX_LOST_STORES));
+                            .formatted(
+                                    request.getLostStoreIdsCount(), RecoveryState.MAX_LOST_STORES));
         }
         Set<Long> lost = new TreeSet<>(request.getLostStoreIdsList());
         ClusterState state = metadata.current();
@@ -150,15 +149,10 @@ public final class RecoveryCoordinator {
     private Change ban(ClusterState state, Set<Long> lost, long versionFloor) {
         checkLost(state, lost, isUp); // a store may have registered since the plan was made
         RecoveryState before = state.recovery();
-        List<Long> banned =
-                Stream.concat(before.lostStoreIds().stream(), lost.stream()).distinct().toList();
         RecoveryState after =
-                new RecoveryState(
-                        UnsignedLongs.max(versionFloor, before.versionBase()) + VERSION_MARGIN,
-                        // The list only informs stores that use a former PD. Dropping old IDs does
-                        // not lift a ban.
-                        banned.subList(Math.max(0, banned.size() - MAX_LOST_STORES), banned.size()),
-                        before.pending());
+                before.withBanned(
+                        lost,
+                        UnsignedLongs.max(versionFloor, before.versionBase()) + VERSION_MARGIN);
         ClusterState next = state.withRecovery(after);
         List<RawEntry> records = new ArrayList<>();
         records.add(MetadataCodec.lostStores(after));

@@ -72,6 +72,52 @@ class RebuildPlanTest {
     }
 
     @Test
+    void keepsEarlierBansAndBansTheLostStores() {
+        PdCheckpoint afterBan = checkpoint(5, 1, 2, 3).toBuilder().addLostStoreIds(4).build();
+
+        RebuildPlan first = plan(Set.of(3L), report(1, afterBan, ALL), report(2, THREE_STORES));
+
+        assertThat(state(first).recovery().lostStoreIds()).containsExactly(4L, 3L);
+        StoreReport one = report(1, first.checkpoint(), ALL);
+        StoreReport two = report(2, first.checkpoint());
+        assertThat(state(plan(Set.of(), one, two)).recovery().lostStoreIds())
+                .containsExactlyInAnyOrder(3L, 4L);
+        assertThatThrownBy(() -> plan(Set.of(), one, two, report(3, THREE_STORES)))
+                .hasMessageContaining("store 3 at host:3 was declared lost");
+    }
+
+    @Test
+    void rejectsABannedStoreThatHasTheNewestCheckpoint() {
+        PdCheckpoint afterBan = checkpoint(4, 1, 2).toBuilder().addLostStoreIds(3).build();
+        StoreReport banned = report(3, checkpoint(9, 1, 2, 3), ALL);
+
+        assertThatThrownBy(() -> plan(Set.of(2L), report(1, afterBan, ALL), banned))
+                .hasMessageContaining("store 3 at host:3 was declared lost");
+    }
+
+    @Test
+    void rejectsARolledBackStoreUnlessItAllowsDataLoss() {
+        StoreReport witness =
+                report(1, THREE_STORES.toBuilder().putLogPositions(2, 50).build(), ALL);
+        StoreReport rolledBack = report(2, THREE_STORES).toBuilder().setLogPosition(49).build();
+
+        assertThatThrownBy(() -> plan(Set.of(3L), witness, rolledBack))
+                .hasMessageContaining("store 2 at host:2 has lost acknowledged writes");
+        assertThat(
+                        List.of(
+                                plan(
+                                        Set.of(3L),
+                                        witness,
+                                        rolledBack.toBuilder().setLogPosition(50).build()),
+                                plan(
+                                        Set.of(3L),
+                                        witness,
+                                        rolledBack.toBuilder().setAllowDataLoss(true).build())))
+                .extracting(plan -> plan.checkpoint().getLogPositionsOrThrow(2))
+                .containsExactly(50L, 49L);
+    }
+
+    @Test
     void storesWithoutACheckpointAreSufficient() {
         ClusterState state =
                 state(plan(Set.of(2L, 3L), report(1, PdCheckpoint.getDefaultInstance(), ALL)));

@@ -3,6 +3,7 @@ package io.flaredb.server.checkpoint;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.TimeSource;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.datadir.DataDirectory;
@@ -12,6 +13,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.zip.CRC32C;
@@ -31,13 +33,18 @@ public final class CheckpointFile implements AutoCloseable {
     /** About a minute of timestamps. A rebuild adds an hour, so the stored bound may lag. */
     private static final long MAX_BOUND_LAG = 60_000L << 18;
 
+    /** Log positions change with every write, so they alone cause a save only at this interval. */
+    private static final Duration LOG_POSITION_SAVE_INTERVAL = Duration.ofMinutes(1);
+
     private final Path dataDir;
+    private final TimeSource clock;
     private final Runnable checkDirectory;
     private final AtomicReference<PdCheckpoint> latest;
     private final AtomicBoolean saving = new AtomicBoolean();
     private final LogRateLimiter failureLog = new LogRateLimiter();
 
-    // Both fields are written while holding this object's monitor.
+    // These fields are written while holding this object's monitor.
+    private volatile long storedNanos;
     private volatile PdCheckpoint stored;
     private boolean closed;
 
@@ -47,8 +54,10 @@ public final class CheckpointFile implements AutoCloseable {
      * @param checkDirectory throws a {@link StorageException} if the directory has been replaced
      * @throws StorageException if the file cannot be read or is corrupt
      */
-    public CheckpointFile(Path dataDir, Runnable checkDirectory) {
+    public CheckpointFile(Path dataDir, Runnable checkDirectory, TimeSource clock) {
         this.dataDir = dataDir;
+        this.clock = clock;
+        this.storedNanos = clock.nanoTime();
         this.checkDirectory = checkDirectory;
         this.stored = read(dataDir.resolve(NAME));
         this.latest = new AtomicReference<>(stored);
@@ -101,13 +110,15 @@ public final class CheckpointFile implements AutoCloseable {
                 known -> next.getGeneration() < known.getGeneration() ? known : next);
     }
 
-    private boolean needsSave(PdCheckpoint next) {
+    boolean needsSave(PdCheckpoint next) {
         PdCheckpoint known = stored;
+        PdCheckpoint.Builder compared =
+                next.toBuilder().setTimestampBound(known.getTimestampBound());
+        if (clock.nanoTime() - storedNanos < LOG_POSITION_SAVE_INTERVAL.toNanos()) {
+            compared.clearLogPositions().putAllLogPositions(known.getLogPositionsMap());
+        }
         return next.getTimestampBound() - known.getTimestampBound() > MAX_BOUND_LAG
-                || !next.toBuilder()
-                        .setTimestampBound(known.getTimestampBound())
-                        .build()
-                        .equals(known);
+                || !compared.build().equals(known);
     }
 
     private synchronized void saveLatest() {
@@ -124,14 +135,19 @@ public final class CheckpointFile implements AutoCloseable {
         }
     }
 
+    /** Returns whether the file is open and the generation is higher than the latest one. */
+    synchronized boolean acceptsGeneration(long generation) {
+        return !closed && generation > latest().getGeneration();
+    }
+
     /**
      * Starts a new generation, durably on return.
      *
-     * @return false if the generation is not higher than the latest one, or the file is closed
+     * @return false if the file does not {@linkplain #acceptsGeneration accept} the generation
      * @throws StorageException if the file cannot be written
      */
     synchronized boolean startGeneration(PdCheckpoint first) {
-        if (closed || first.getGeneration() <= latest().getGeneration()) {
+        if (!acceptsGeneration(first.getGeneration())) {
             return false;
         }
         write(first);
@@ -161,6 +177,7 @@ public final class CheckpointFile implements AutoCloseable {
         } catch (IOException e) {
             throw DataDirectory.unusable(dataDir, e);
         }
+        storedNanos = clock.nanoTime();
         stored = checkpoint;
     }
 

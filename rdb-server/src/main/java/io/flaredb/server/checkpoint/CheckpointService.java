@@ -13,13 +13,14 @@ import io.flaredb.proto.recovery.StoreCheckpointGrpc;
 import io.flaredb.proto.recovery.StoreReport;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.placement.GrpcPdClient;
-import io.flaredb.server.placement.PdException;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import java.util.List;
 import java.util.concurrent.Semaphore;
+import java.util.function.BooleanSupplier;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -33,6 +34,7 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
     private final Semaphore calls = new Semaphore(MAX_CALLS_IN_FLIGHT);
     private final CheckpointFile checkpoints;
     private final GrpcPdClient pd;
+    private final PdOutageDetector outages;
     private final LongSupplier clusterId;
     private final Supplier<RegisterStoreRequest> registration;
     private final Supplier<List<Region>> regions;
@@ -54,6 +56,7 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
             TimeSource clock) {
         this.checkpoints = checkpoints;
         this.pd = pd;
+        this.outages = new PdOutageDetector(pd, clock);
         this.clusterId = clusterId;
         this.registration = registration;
         this.regions = regions;
@@ -76,23 +79,25 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
         respondInBackground(out, this::report);
     }
 
-    private StoreReport report() {
-        RegisterStoreRequest self = requireNoPd();
+    private StoreReport report(BooleanSupplier isCancelled) {
+        RegisterStoreRequest self = requireNoPd(isCancelled);
         return StoreReport.newBuilder()
                 .setClusterId(self.getClusterId())
                 .setStore(Store.newBuilder().setId(self.getStoreId()).setAddress(self.getAddress()))
                 .setCheckpoint(checkpoints.latest())
                 .addAllRegions(regions.get())
                 .setClockMs(clock.currentTimeMillis())
+                .setLogPosition(self.getLogPosition())
+                .setAllowDataLoss(self.getAllowDataLoss())
                 .build();
     }
 
     @Override
     public void fencePd(FencePdRequest request, StreamObserver<FencePdResponse> out) {
-        respondInBackground(out, () -> fence(request));
+        respondInBackground(out, isCancelled -> fence(request, isCancelled));
     }
 
-    private FencePdResponse fence(FencePdRequest request) {
+    private FencePdResponse fence(FencePdRequest request, BooleanSupplier isCancelled) {
         long generation = request.getCheckpoint().getGeneration();
         if (generation < 1 || generation > PdGeneration.MAX) {
             throw failure(
@@ -100,7 +105,7 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
                     "generation is %s; it must be between 1 and %d"
                             .formatted(Long.toUnsignedString(generation), PdGeneration.MAX));
         }
-        RegisterStoreRequest self = requireNoPd();
+        RegisterStoreRequest self = requireNoPd(isCancelled);
         if (request.getClusterId() != self.getClusterId()
                 || request.getStoreId() != self.getStoreId()) {
             throw failure(
@@ -110,16 +115,22 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
                                     Long.toUnsignedString(self.getStoreId()),
                                     Long.toUnsignedString(self.getClusterId())));
         }
-        if (!checkpoints.startGeneration(request.getCheckpoint())) {
+        boolean accepted =
+                request.getDryRun()
+                        ? checkpoints.acceptsGeneration(generation)
+                        : checkpoints.startGeneration(request.getCheckpoint());
+        if (!accepted) {
             throw failure(
                     Status.FAILED_PRECONDITION,
                     "the store is stopping, or another recovery has started generation "
                             + generation);
         }
-        pd.requireGeneration(self.getClusterId(), generation);
-        LOG.warn(
-                "the placement driver is being rebuilt as generation {}; earlier generations are fenced",
-                generation);
+        if (!request.getDryRun()) {
+            pd.requireGeneration(self.getClusterId(), generation);
+            LOG.warn(
+                    "the placement driver is being rebuilt as generation {}; earlier generations are fenced",
+                    generation);
+        }
         return FencePdResponse.newBuilder().setRegistration(self).build();
     }
 
@@ -127,15 +138,13 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
      * Protects a working placement driver from a mistaken or forged request. Returns the store's
      * registration.
      */
-    private RegisterStoreRequest requireNoPd() {
+    private RegisterStoreRequest requireNoPd(BooleanSupplier isCancelled) {
         RegisterStoreRequest self = registration.get();
         if (self.getStoreId() == 0) {
             throw failure(Status.NOT_FOUND, "the store has not joined a cluster");
         }
-        try {
-            var _ = pd.stores(self.getClusterId());
-        } catch (PdException e) {
-            return self;
+        if (outages.confirmOutage(self.getClusterId(), isCancelled)) {
+            return registration.get(); // The log position may have advanced during the wait.
         }
         throw failure(
                 Status.FAILED_PRECONDITION,
@@ -143,19 +152,20 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
                         .formatted(Long.toUnsignedString(self.getStoreId())));
     }
 
-    private <T> void respondInBackground(StreamObserver<T> out, Supplier<T> work) {
+    private <T> void respondInBackground(StreamObserver<T> out, Function<BooleanSupplier, T> work) {
         if (!calls.tryAcquire()) {
             out.onError(
                     failure(Status.RESOURCE_EXHAUSTED, "too many recovery requests are in flight"));
             return;
         }
         // Without a cancel handler, responding to a cancelled call throws.
-        ((ServerCallStreamObserver<T>) out).setOnCancelHandler(() -> {});
+        ServerCallStreamObserver<T> call = (ServerCallStreamObserver<T>) out;
+        call.setOnCancelHandler(() -> {});
         Thread.ofVirtual()
                 .name("store-report")
                 .start(() -> {
                     try {
-                        out.onNext(work.get());
+                        out.onNext(work.apply(call::isCancelled));
                         out.onCompleted();
                     } catch (StatusRuntimeException e) {
                         out.onError(e);

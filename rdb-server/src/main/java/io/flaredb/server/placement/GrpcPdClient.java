@@ -73,6 +73,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
     private final ChannelCredentials credentials;
     private final PdLocator locator;
     private final AtomicLong refreshedNanos = new AtomicLong(System.nanoTime());
+    private final AtomicLong successfulCalls = new AtomicLong();
 
     private volatile Consumer<PdCheckpoint> checkpointListener = _ -> {};
 
@@ -185,6 +186,11 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
                 : Optional.empty();
     }
 
+    /** Returns the number of calls that a leader has completed successfully. */
+    public long successfulCalls() {
+        return successfulCalls.get();
+    }
+
     /** See {@link PdLocator#lastLeaderInfo}. */
     public GetClusterInfoResponse lastLeaderInfo() {
         return locator.lastLeaderInfo();
@@ -206,8 +212,11 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
         String leader = await(locator.leader(CALL_TIMEOUT.toNanos())).address();
         for (int attempt = 1; ; attempt++) {
             try {
-                return awaitWhileLeader(
-                        leader, send(leader, method, request, CALL_TIMEOUT.toNanos()));
+                R response =
+                        awaitWhileLeader(
+                                leader, send(leader, method, request, CALL_TIMEOUT.toNanos()));
+                successfulCalls.incrementAndGet();
+                return response;
             } catch (PdException e) {
                 if (attempt == MAX_ATTEMPTS || Thread.currentThread().isInterrupted()) {
                     throw e;

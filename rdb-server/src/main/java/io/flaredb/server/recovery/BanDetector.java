@@ -73,7 +73,7 @@ public final class BanDetector {
         return new DataDirectoryUnusableException(
                 "data directory "
                         + dataDir
-                        + " belongs to a store that 'recover regions' declared lost; it cannot be used again, so start with a new data directory",
+                        + " belongs to a store that 'flaredb recover' declared lost; it cannot be used again, so start with a new data directory",
                 null);
     }
 

@@ -4,16 +4,21 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.proto.pd.PdCheckpoint;
+import io.flaredb.rpc.TimeSource;
 import io.flaredb.storage.DataCorruptionException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class CheckpointFileTest {
     private static final PdCheckpoint SECOND =
             PdCheckpoint.newBuilder().setGeneration(2).setNextPeerId(9).build();
+
+    private final AtomicLong nanos = new AtomicLong();
 
     @TempDir Path directory;
 
@@ -31,6 +36,21 @@ class CheckpointFileTest {
     }
 
     @Test
+    void savesABanImmediatelyButLogPositionsOncePerMinute() {
+        PdCheckpoint advanced = SECOND.toBuilder().putLogPositions(1, 50).build();
+        try (CheckpointFile file = open()) {
+            file.startGeneration(SECOND);
+            assertThat(file.needsSave(SECOND.toBuilder().addLostStoreIds(3).build())).isTrue();
+            assertThat(file.needsSave(advanced)).isFalse();
+
+            nanos.set(Duration.ofMinutes(1).toNanos());
+
+            assertThat(file.needsSave(advanced)).isTrue();
+            assertThat(file.needsSave(SECOND)).isFalse();
+        }
+    }
+
+    @Test
     void detectsCorruption() throws IOException {
         try (CheckpointFile file = open()) {
             file.startGeneration(SECOND);
@@ -44,6 +64,6 @@ class CheckpointFileTest {
     }
 
     private CheckpointFile open() {
-        return new CheckpointFile(directory, () -> {});
+        return new CheckpointFile(directory, () -> {}, new TimeSource(() -> 0, nanos::get));
     }
 }
