@@ -48,7 +48,6 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -223,7 +222,6 @@ class RecoverPdCommandTest {
     }
 
     @Test
-    @Tag("full")
     void keepsTheBanOfARegionRecovery() throws Exception {
         oldPd.node().leader().registerStore(newStore());
         close(oldPd); // A new leader does not report store 2 as up.
@@ -244,7 +242,6 @@ class RecoverPdCommandTest {
     }
 
     @Test
-    @Tag("full")
     void rejectsAStoreWhoseDirectoryWasRolledBack() throws Exception {
         close(store);
         Path original = directory.resolve("store");
