@@ -227,6 +227,33 @@ public final class StoreServer implements AutoCloseable {
         addressVerified = true;
     }
 
+    /**
+     * Checks that the placement driver would accept this store, without registering it. Returns
+     * normally if no leader responds.
+     *
+     * @param timeout how long to repeat the search for a leader
+     * @throws PdException if the leader rejects the store
+     * @throws CancellationException if the thread is interrupted. The interrupt flag is cleared.
+     */
+    public void checkNotRejected(Duration timeout) {
+        long deadlineNanos = System.nanoTime() + timeout.toNanos();
+        do {
+            try {
+                var _ = node.checkRegistration(pd, address().toString());
+                return;
+            } catch (PdException e) {
+                if (e.isRejection()) {
+                    throw e;
+                }
+            }
+            LockSupport.parkNanos(JOIN_RETRY_NANOS);
+            if (Thread.interrupted()) {
+                throw new CancellationException(
+                        "interrupted while waiting for the placement driver");
+            }
+        } while (System.nanoTime() - deadlineNanos < 0);
+    }
+
     private static BindableService checkingTargetHost(
             BindableService service, HostAndPort address) {
         return () -> ServerInterceptors.intercept(service, new TargetHostCheck(address.host()));

@@ -9,11 +9,16 @@ import io.flaredb.cli.output.ProgressBar;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.admin.PdMemberInfo;
+import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.SchedulerInfo;
+import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.admin.StoreInfo.Lifecycle;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -25,7 +30,7 @@ import picocli.CommandLine.Parameters;
         footer =
                 "%nShows the progress on stderr and returns when the store is empty and its PD member, if any, has been replaced. The cluster"
                         + " continues if the command is interrupted; run it again to keep waiting."
-                        + " Rejected if fewer stores than replicas per region would remain.")
+                        + " Rejected if too few stores for the replicas or too few nodes for the PD members would remain.")
 final class DecommissionCommand extends ClientCommand {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
@@ -49,7 +54,7 @@ final class DecommissionCommand extends ClientCommand {
             db.cluster().cancelDecommission(store);
             return output.acknowledge("cancelled");
         }
-        long total = replicasLeft(db.cluster());
+        long total = regionsLeft(db.cluster()).size();
         db.cluster().decommissionStore(store);
         if (noWait) {
             return output.acknowledge("started");
@@ -73,18 +78,30 @@ final class DecommissionCommand extends ClientCommand {
     private void awaitEmpty(Cluster cluster, long initial, ProgressBar bar) {
         long total = initial;
         while (true) {
-            Lifecycle lifecycle = lifecycle(cluster);
-            if (lifecycle == Lifecycle.ACTIVE) {
-                throw new CommandException(
-                        ExitCode.FAILED, "the decommissioning of " + name() + " was cancelled");
-            }
-            if (lifecycle == Lifecycle.DECOMMISSIONED) {
+            List<StoreInfo> stores = cluster.stores();
+            StoreInfo leaving =
+                    stores.stream().filter(each -> each.id() == store).findFirst().orElse(null);
+            // A store can be removed from the registry only after it has become empty.
+            if (leaving == null || leaving.lifecycle() == Lifecycle.DECOMMISSIONED) {
                 bar.update(total, total, "");
                 return;
             }
-            long left = replicasLeft(cluster);
-            total = Math.max(total, left);
-            bar.update(total - left, total, obstacle(cluster).orElse(""));
+            if (leaving.lifecycle() == Lifecycle.ACTIVE) {
+                throw new CommandException(
+                        ExitCode.FAILED, "the decommissioning of " + name() + " was cancelled");
+            }
+            List<RegionInfo> left = regionsLeft(cluster);
+            total = Math.max(total, left.size());
+            Optional<String> obstacle =
+                    left.isEmpty()
+                            ? memberObstacle(leaving.address(), cluster.pdMembers())
+                            : replicaObstacle(
+                                    store,
+                                    left,
+                                    stores,
+                                    cluster.settings().replicas(),
+                                    cluster.schedulers().getFirst());
+            bar.update(total - left.size(), total, obstacle.orElse(""));
             LockSupport.parkNanos(POLL_INTERVAL.toNanos());
             if (Thread.currentThread().isInterrupted()) {
                 throw new CommandException(
@@ -93,31 +110,64 @@ final class DecommissionCommand extends ClientCommand {
         }
     }
 
-    /** A store can be removed from the registry only after it has become empty. */
-    private Lifecycle lifecycle(Cluster cluster) {
-        return cluster.stores().stream()
-                .filter(each -> each.id() == store)
-                .map(each -> each.lifecycle())
-                .findFirst()
-                .orElse(Lifecycle.DECOMMISSIONED);
-    }
-
-    private long replicasLeft(Cluster cluster) {
+    private List<RegionInfo> regionsLeft(Cluster cluster) {
         return cluster.regions().stream()
                 .filter(region -> region.peerStoreIds().contains(store))
-                .count();
+                .toList();
     }
 
-    /** Returns the reason why replicas are not moving, if the schedulers report one. */
-    private Optional<String> obstacle(Cluster cluster) {
-        SchedulerInfo repair = cluster.schedulers().getFirst();
+    /** Returns the reason why the remaining replicas of a store are not moving, if one is known. */
+    static Optional<String> replicaObstacle(
+            long store,
+            List<RegionInfo> left,
+            List<StoreInfo> stores,
+            int replicas,
+            SchedulerInfo repair) {
         if (repair.paused()) {
             return Optional.of("waiting for 'flaredb scheduler resume " + repair.name() + "'");
         }
-        return repair.steps().stream()
-                .filter(step -> step.sourceStoreId().orElse(0) == store)
-                .flatMap(step -> step.lastError().stream())
+        long usable = stores.stream().filter(DecommissionCommand::canReceiveReplicas).count();
+        if (usable < replicas) {
+            return Optional.of(
+                    "waiting for a store: replicas is %d, but the number of other stores that are up, writable and not decommissioned is %d; see 'flaredb store list'"
+                            .formatted(replicas, usable));
+        }
+        return Stream.concat(
+                        left.stream()
+                                .filter(region -> region.health() == RegionInfo.Health.UNAVAILABLE)
+                                .map(region ->
+                                        "waiting for region %s, which is unavailable; see 'flaredb health'"
+                                                .formatted(Long.toUnsignedString(region.id()))),
+                        repair.steps().stream()
+                                .filter(step -> step.sourceStoreId().orElse(0) == store)
+                                .flatMap(step -> step.lastError().stream()))
                 .findFirst();
+    }
+
+    private static boolean canReceiveReplicas(StoreInfo store) {
+        return store.state() == StoreInfo.State.UP
+                && store.lifecycle() == Lifecycle.ACTIVE
+                && store.stats().map(StoreInfo.Stats::writable).orElse(true);
+    }
+
+    /** Returns what the PD member at an address needs before it can leave, if there is one. */
+    static Optional<String> memberObstacle(String address, List<PdMemberInfo> members) {
+        boolean othersAreUp =
+                members.stream()
+                        .filter(member -> !member.address().equals(address))
+                        .allMatch(member ->
+                                member.state() == PdMemberInfo.State.UP
+                                        || member.state() == PdMemberInfo.State.JOINING);
+        return members.stream()
+                .filter(member -> member.address().equals(address))
+                .findFirst()
+                .map(member ->
+                        "waiting until PD member %s is replaced, which needs %s; see 'flaredb pd member list'"
+                                .formatted(
+                                        Long.toUnsignedString(member.id()),
+                                        othersAreUp
+                                                ? "a node that is up, writable and runs no member"
+                                                : "a spare node and a majority of the members, but another member is not up"));
     }
 
     private String name() {

@@ -9,7 +9,10 @@ import ch.qos.logback.core.encoder.LayoutWrappingEncoder;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import org.slf4j.LoggerFactory;
+import org.slf4j.helpers.SubstituteLoggerFactory;
 
 /** Sets the log levels of the process and directs its log to stderr. */
 public final class Logging {
@@ -34,7 +37,7 @@ public final class Logging {
      * @param level the level of FlareDB's loggers; libraries never log below {@code WARN}
      */
     public static synchronized void configure(LogLevel level, PrintStream err) {
-        LoggerContext context = (LoggerContext) LoggerFactory.getILoggerFactory();
+        LoggerContext context = awaitContext();
         boolean debug = level == LogLevel.DEBUG;
         Level threshold = Level.toLevel(level.name());
         Logger root = context.getLogger(Logger.ROOT_LOGGER_NAME);
@@ -44,6 +47,14 @@ public final class Logging {
                 name -> context.getLogger(name).setLevel(debug ? Level.WARN : Level.OFF));
         root.detachAppender(APPENDER); // stopping the appender would close its stream
         root.addAppender(appender(context, err, debug));
+    }
+
+    /** SLF4J returns a substitute factory while another thread is initializing it. */
+    private static LoggerContext awaitContext() {
+        while (LoggerFactory.getILoggerFactory() instanceof SubstituteLoggerFactory) {
+            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(1));
+        }
+        return (LoggerContext) LoggerFactory.getILoggerFactory();
     }
 
     private static OutputStreamAppender<ILoggingEvent> appender(

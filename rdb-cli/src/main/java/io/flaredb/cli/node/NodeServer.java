@@ -132,7 +132,26 @@ final class NodeServer implements AutoCloseable {
             // The other nodes may not be running yet. They check the address later.
             store.addressVerifier().verify(addresses(), List.of(), Duration.ZERO);
         } else if (pd.isInitialized()) {
+            checkNotRolledBack();
             pd.verifyNewAddress(store.addressVerifier(), addresses(), join);
+        }
+    }
+
+    /**
+     * Keeps a member that has lost votes and log entries from voting. The PD tracks only the
+     * store's log position, which is rolled back with the member's. The wait for a leader is short,
+     * because an election may need this member.
+     */
+    private void checkNotRolledBack() {
+        if (identity().clusterId() == 0 || pd.addresses().members().size() <= 1) {
+            return;
+        }
+        try {
+            store.checkNotRejected(pd.options().electionTimeout());
+        } catch (PdException e) {
+            throw directory.unusable(
+                    "cannot rejoin its cluster, so its PD member was not started: "
+                            + e.getMessage());
         }
     }
 

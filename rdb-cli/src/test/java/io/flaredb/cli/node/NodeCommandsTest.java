@@ -4,12 +4,18 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
+import io.flaredb.pd.replication.PdNode;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.ProcessRole;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
@@ -112,8 +118,8 @@ class NodeCommandsTest {
     void rejectsAWipedNodeAndANodeOfAnotherCluster() throws Exception {
         node("a", a, a);
         InProcessDaemon other = node("other", c, c);
-        assertThat(init(a, "--replicas=1", "--pd-members=1").exitCode()).isZero();
-        assertThat(init(c, "--replicas=1", "--pd-members=1").exitCode()).isZero();
+        assertSucceeds(init(a, "--replicas=1", "--pd-members=1"));
+        assertSucceeds(init(c, "--replicas=1", "--pd-members=1"));
         InProcessDaemon second = node("b", b, a);
         second.awaitReady();
         second.close();
@@ -130,6 +136,67 @@ class NodeCommandsTest {
         InProcessDaemon restored = node("b", b, a);
         restored.awaitReady();
         assertThat(restored.ready("store")).isEqualTo("2");
+    }
+
+    @Test
+    void initWaitsForANodeThatStartsLater() throws Exception {
+        CompletableFuture<CliRun> init;
+        try (ServerSocket socket =
+                new ServerSocket(
+                        HostAndPort.parse(a).port(), 1, InetAddress.getLoopbackAddress())) {
+            socket.setSoTimeout((int) InProcessDaemon.DEADLINE.toMillis());
+            init =
+                    CompletableFuture.supplyAsync(
+                            () -> init(a, "--replicas=1", "--pd-members=1"),
+                            task -> Thread.ofPlatform().start(task));
+            socket.accept().close(); // The first attempt fails.
+        }
+        node("a", a, a);
+
+        assertSucceeds(init.get());
+    }
+
+    @Test
+    void rejectsARolledBackNodeBeforeItsPdMemberStarts() throws Exception {
+        node("a", a, b + "," + c);
+        node("b", b, a);
+        InProcessDaemon third = node("c", c, a);
+        assertSucceeds(init(a));
+        third.close();
+        try (Stream<Path> files = Files.walk(directory.resolve("c"))) {
+            for (Path file : files.toList()) {
+                Files.copy(
+                        file,
+                        directory.resolve("copy").resolve(directory.resolve("c").relativize(file)));
+            }
+        }
+        long position = pdLogPosition("copy");
+        assertSucceeds(CliRun.words("raw put k v --timeout=30s --endpoints", a));
+        // The first start appends the write, and the second registers the new log position.
+        InProcessDaemon.start(arguments("c", c, a)).close();
+        InProcessDaemon.start(arguments("c", c, a)).close();
+
+        InProcessDaemon rolledBack = node("copy", c, a);
+        rolledBack.awaitReady();
+
+        assertThat(rolledBack.stop()).isEqualTo(1);
+        assertThat(rolledBack.err())
+                .contains("its PD member was not started", "has lost acknowledged writes");
+        assertThat(pdLogPosition("copy")).isEqualTo(position);
+    }
+
+    private long pdLogPosition(String name) {
+        try (StorageEngine engine =
+                StorageEngine.open(
+                        new NodeDirectory(directory.resolve(name)).pd(),
+                        PdNode.STORAGE,
+                        ProcessRole.PLACEMENT_DRIVER)) {
+            return engine.replicas().durableLogPosition();
+        }
+    }
+
+    private static void assertSucceeds(CliRun run) {
+        assertThat(run.exitCode()).as(run.err()).isZero();
     }
 
     private InProcessDaemon node(String name, String address, String join) {

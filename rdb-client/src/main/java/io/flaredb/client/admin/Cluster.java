@@ -95,7 +95,8 @@ public interface Cluster {
      * durable and idempotent.
      *
      * @throws InvalidRequestException if the store does not exist
-     * @throws RequestRejectedException if fewer usable stores than replicas per region would remain
+     * @throws RequestRejectedException if fewer usable stores than replicas per region would
+     *     remain, or too few nodes for the PD members
      */
     void decommissionStore(long storeId);
 

@@ -2,6 +2,7 @@ package io.flaredb.pd.execution;
 
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.MetadataStore.Change;
@@ -11,6 +12,7 @@ import io.flaredb.pd.schedule.Schedulers;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.GetConfigResponse;
 import io.flaredb.proto.pd.ListSchedulersResponse;
+import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.SchedulerStatus;
 import io.flaredb.proto.pd.StoreLifecycle;
 import java.time.Duration;
@@ -146,7 +148,7 @@ public final class SchedulingAdmin {
      *
      * @throws PlacementDriverException.NotFound if the store is not registered
      * @throws PlacementDriverException.NotEnoughStores if fewer usable stores than replicas would
-     *     remain, or no node that can run PD
+     *     remain, or too few nodes for the PD members
      */
     public void decommission(long storeId) {
         change(state -> {
@@ -159,20 +161,40 @@ public final class SchedulingAdmin {
                                 .formatted(
                                         Long.toUnsignedString(storeId), needed, needed - missing));
             }
-            if (store.isActive()
-                    && SchedulingRound.runsManagedMember(state, store)
-                    && state.stores().values().stream()
-                            .noneMatch(other ->
-                                    other.id() != storeId
-                                            && other.pdCandidate()
-                                            && other.isActive()
-                                            && !other.address().isEmpty())) {
-                throw new PlacementDriverException.NotEnoughStores(
-                        "cannot decommission store %s: it runs a PD member, and no other node can run one; add a node first"
-                                .formatted(Long.toUnsignedString(storeId)));
+            if (store.isActive() && store.pdCandidate() && state.config().getPdMembers() > 0) {
+                checkMemberHostsRemain(state, storeId);
             }
             return withLifecycle(state, store, SchedulingRound.drainingLifecycle(state, store));
         });
+    }
+
+    /**
+     * Requires that a PD that tolerates a failure still does so without a node, and that any other
+     * PD keeps one member. The node need not run a member, because it may have to take one over.
+     */
+    private void checkMemberHostsRemain(ClusterState state, long storeId) {
+        List<PdMember> members = state.members().members();
+        int size = Math.min(members.size(), state.config().getPdMembers());
+        int needed =
+                size >= MemberList.MIN_FAULT_TOLERANT_SIZE ? MemberList.MIN_FAULT_TOLERANT_SIZE : 1;
+        long nodes =
+                coordinator.observer().storesAssumedUp(state).stream()
+                        .filter(other -> other.id() != storeId && other.canReceive())
+                        .filter(other -> requireStore(state, other.id()).pdCandidate())
+                        .count();
+        long standalone =
+                members.stream()
+                        .filter(member -> state.storeAt(member.getAddress()) == null)
+                        .count();
+        if (nodes + standalone < needed) {
+            throw new PlacementDriverException.NotEnoughStores(
+                    "cannot decommission store %s: the PD needs %d member%s, but the number of other nodes that can run one is %d; add a node first"
+                            .formatted(
+                                    Long.toUnsignedString(storeId),
+                                    needed,
+                                    needed == 1 ? "" : "s",
+                                    nodes + standalone));
+        }
     }
 
     /**

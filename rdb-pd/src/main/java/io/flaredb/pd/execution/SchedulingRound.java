@@ -74,7 +74,7 @@ final class SchedulingRound {
     }
 
     /** Returns whether the store's process runs a PD member that the leader replaces by itself. */
-    static boolean runsManagedMember(ClusterState state, StoreRecord store) {
+    private static boolean runsManagedMember(ClusterState state, StoreRecord store) {
         return state.config().getPdMembers() > 0
                 && store.pdCandidate()
                 && state.members().members().stream()

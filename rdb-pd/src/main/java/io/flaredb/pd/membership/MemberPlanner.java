@@ -1,5 +1,6 @@
 package io.flaredb.pd.membership;
 
+import io.flaredb.pd.metadata.MemberList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.function.Predicate;
@@ -37,7 +38,8 @@ final class MemberPlanner {
      *
      * <p>A failed voter is removed before its replacement is added, because a fourth voter would
      * raise the quorum to three. A running voter is removed afterwards. Healthy voters above the
-     * target are kept.
+     * target are kept. A retired voter stays until it is replaced if it is the last voter or one of
+     * three.
      *
      * @param isAvailable tests a candidate just before it is chosen
      */
@@ -64,7 +66,10 @@ final class MemberPlanner {
         if (candidate != null) {
             return new Step.Add(candidate.address());
         }
-        Step removeRetired = kept.isEmpty() ? null : removeFirst(voters, Condition.RETIRED);
+        boolean needsReplacement =
+                kept.isEmpty()
+                        || (!isComplete && voters.size() == MemberList.MIN_FAULT_TOLERANT_SIZE);
+        Step removeRetired = needsReplacement ? null : removeFirst(voters, Condition.RETIRED);
         return removeRetired == null && isComplete
                 ? removeFirst(voters, Condition.DRAINING)
                 : removeRetired;

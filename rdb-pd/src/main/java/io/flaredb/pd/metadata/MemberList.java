@@ -14,6 +14,9 @@ import org.jspecify.annotations.Nullable;
  * @param members the members in ID order. The address of an embedded member is empty
  */
 public record MemberList(long nextId, List<PdMember> members) {
+    /** The lowest number of members that keeps a quorum when one member fails. */
+    public static final int MIN_FAULT_TOLERANT_SIZE = 3;
+
     /** The list before the first leader has recorded itself. */
     public static final MemberList EMPTY = new MemberList(1, List.of());
 

@@ -34,7 +34,7 @@ public record StoreView(
     }
 
     /** Tests whether the store may receive replicas and leaders. */
-    boolean canReceive() {
+    public boolean canReceive() {
         return isUp() && writable && !decommissioning;
     }
 }

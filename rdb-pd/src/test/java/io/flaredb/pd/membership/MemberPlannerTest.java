@@ -62,8 +62,10 @@ class MemberPlannerTest {
     }
 
     @Test
-    void removesARetiredMemberWithoutAReplacementUnlessItIsTheLast() {
-        assertThat(next(List.of(), KEEP, KEEP, RETIRED)).isEqualTo(new Step.Remove(3));
+    void removesARetiredMemberWithoutAReplacementUnlessTwoOrNoneWouldRemain() {
+        assertThat(next(List.of(), KEEP, KEEP, RETIRED)).isNull();
+        assertThat(next(List.of(), KEEP, KEEP, RETIRED, RETIRED)).isEqualTo(new Step.Remove(3));
+        assertThat(next(List.of(), KEEP, RETIRED)).isEqualTo(new Step.Remove(2));
         assertThat(next(List.of(), RETIRED)).isNull();
     }
 

@@ -211,6 +211,7 @@ class MembershipTest {
 
         MemberProcess returned = start("c", c.address().port(), a);
         transferTo(a);
+        registerAll();
         long leaving = register(a);
         onLeader(stub ->
                 stub.decommissionStore(
@@ -237,7 +238,7 @@ class MembershipTest {
                                 .setAddress("127.0.0.1:1")
                                 .build()));
         assertThatThrownBy(() -> onLeader(stub -> stub.decommissionStore(request)))
-                .hasMessageContaining("no other node can run one");
+                .hasMessageContaining("the PD needs 1 member, but");
 
         MemberProcess b = start("b", 0, a);
 
@@ -258,6 +259,32 @@ class MembershipTest {
                                                                 == StoreLifecycle
                                                                         .STORE_LIFECYCLE_DECOMMISSIONED));
         assertThat(done.members().members()).containsExactly(b.node.info().getResponder());
+    }
+
+    @Test
+    void rejectsADecommissionThatWouldLeaveTwoOfThreeMembers() {
+        MemberProcess a = create("a", 3);
+        MemberProcess b = start("b", 0, a);
+        MemberProcess c = start("c", 0, a);
+        awaitMembersWhile(this::registerAll, a, b, c);
+        String tooFew =
+                "the PD needs 3 members, but the number of other nodes that can run one is 2";
+        assertThatThrownBy(() -> decommission(c)).hasMessageContaining(tooFew);
+
+        MemberProcess spare = start("d", 0, a);
+        register(spare);
+        decommission(c);
+
+        assertThatThrownBy(() -> decommission(spare)).hasMessageContaining(tooFew);
+    }
+
+    private void decommission(MemberProcess process) {
+        DecommissionStoreRequest request =
+                DecommissionStoreRequest.newBuilder()
+                        .setClusterId(cluster)
+                        .setStoreId(register(process))
+                        .build();
+        onLeader(stub -> stub.decommissionStore(request));
     }
 
     private MemberProcess start(String name, int port, MemberProcess... join) {

@@ -253,7 +253,8 @@ public final class ConfChangeCoordinator {
      *
      * @param force whether the region may have fewer replicas than configured afterwards
      * @return the updated descriptor
-     * @throws RegionException NotLeader or ServerIsBusy
+     * @throws RegionException NotLeader or ServerIsBusy. Without {@code force}, the store is busy
+     *     until it knows the configured number of replicas.
      * @throws IllegalArgumentException if it is the only replica
      * @throws ChangeRejectedException if too few replicas would remain, or if the remaining live
      *     replicas would not form a quorum
@@ -283,6 +284,9 @@ public final class ConfChangeCoordinator {
 
     private void checkConfiguredReplicas(RegionPeer region, Region before) {
         int configured = configuredReplicas;
+        if (configured == 0) { // The next store heartbeat reports the number.
+            throw RegionErrors.serverIsBusy(BUSY_BACKOFF);
+        }
         if (before.getPeersCount() <= configured) {
             throw new ChangeRejectedException(
                     ("region %s would have %d of its %d configured replicas; add another replica first,"

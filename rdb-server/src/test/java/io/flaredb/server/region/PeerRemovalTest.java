@@ -87,6 +87,16 @@ class PeerRemovalTest {
     }
 
     @Test
+    void defersAnUnforcedRemovalUntilTheReplicaCountIsKnown() {
+        // The placement driver of this test reports no replica count.
+        assertThatThrownBy(() -> node().confChanges().removePeer(leader, 3, false))
+                .isInstanceOfSatisfying(
+                        RegionException.class,
+                        e -> assertThat(e.error().hasServerIsBusy()).isTrue());
+        assertThat(leader.descriptor().getPeersList()).hasSize(3);
+    }
+
+    @Test
     void removesDownReplicaAndThenLiveFollower() {
         Region without = node().confChanges().removePeer(leader, 3, true);
         assertThat(without.getPeersList()).hasSize(2);
