@@ -61,10 +61,15 @@ public final class GenerationMonitor implements AutoCloseable {
     public void startMember(String address) {
         node.setSuspended(true);
         node.start(address);
-        if (!checkSuperseded(allStores(), STORES_AT_START)) {
+        if (!retireIfSuperseded()) {
             node.setSuspended(false);
         }
         Thread.ofPlatform().daemon().name("pd-generation").start(this::run);
+    }
+
+    /** Asks the known stores once, and returns whether that has retired the member. Blocks. */
+    public boolean retireIfSuperseded() {
+        return checkSuperseded(allStores(), STORES_AT_START);
     }
 
     private void run() {
