@@ -492,6 +492,7 @@
           <configuration>
             <argLine>${flaredb.test.jvm.flags}</argLine>
             <trimStackTrace>false</trimStackTrace>
+            <excludedGroups>${flaredb.it.excludedTags}</excludedGroups>
             <properties>
               <configurationParameters>${flaredb.test.parameters}</configurationParameters>
             </properties>
@@ -561,7 +562,7 @@
       <!-- The full test tier: adds the slow whole-process tests and the comparison modules. -->
       <id>full</id>
       <properties>
-        <flaredb.it.excludedTags />
+        <flaredb.it.excludedTags>none</flaredb.it.excludedTags>
       </properties>
       <modules>
         <module>tools/compare</module>

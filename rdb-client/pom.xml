@@ -49,7 +49,7 @@
         <!-- Lincheck instruments all loaded classes. In a JVM that has run other tests, this
              takes minutes instead of seconds. -->
         <configuration>
-          <excludedGroups>lincheck</excludedGroups>
+          <excludedGroups>lincheck,${flaredb.it.excludedTags}</excludedGroups>
         </configuration>
         <executions>
           <execution>

@@ -61,7 +61,7 @@
         <!-- Lincheck instruments every loaded class, so it gets its own JVM. After other tests in
              the same JVM it takes minutes instead of seconds. -->
         <configuration>
-          <excludedGroups>lincheck</excludedGroups>
+          <excludedGroups>lincheck,${flaredb.it.excludedTags}</excludedGroups>
         </configuration>
         <executions>
           <execution>

@@ -130,17 +130,7 @@ final class HealthCheck {
         if (listed.isEmpty()) {
             problems.add("the cluster has no regions yet: it is waiting for its initial stores");
         }
-        for (StoreInfo store : stores) {
-            if (store.state() != StoreInfo.State.UP
-                    && store.lifecycle() != StoreInfo.Lifecycle.DECOMMISSIONED) {
-                warnings.add(
-                        "store %s%s is %s"
-                                .formatted(
-                                        Long.toUnsignedString(store.id()),
-                                        store.address().isEmpty() ? "" : " at " + store.address(),
-                                        store.state().name().toLowerCase(Locale.ROOT)));
-            }
-        }
+        warnings.addAll(storeWarnings(stores));
         List<RegionInfo> regions = listed.stream().map(this::withProbeResult).toList();
         for (RegionInfo region : regions) {
             String name = "region " + Long.toUnsignedString(region.id());
@@ -151,6 +141,25 @@ final class HealthCheck {
             }
         }
         return new ClusterHealth(true, stores, regions, problems, warnings);
+    }
+
+    private static List<String> storeWarnings(List<StoreInfo> stores) {
+        if (stores.size() > 1
+                && stores.stream()
+                        .allMatch(store -> store.state() == StoreInfo.State.DISCONNECTED)) {
+            return List.of(
+                    "the PD leader has no recent heartbeat from any store; this is normal for a few seconds after its election");
+        }
+        return stores.stream()
+                .filter(store -> store.state() != StoreInfo.State.UP)
+                .filter(store -> store.lifecycle() != StoreInfo.Lifecycle.DECOMMISSIONED)
+                .map(store ->
+                        "store %s%s is %s"
+                                .formatted(
+                                        Long.toUnsignedString(store.id()),
+                                        store.address().isEmpty() ? "" : " at " + store.address(),
+                                        store.state().name().toLowerCase(Locale.ROOT)))
+                .toList();
     }
 
     /** A probe is more recent than the placement driver's view, and so overrides it. */

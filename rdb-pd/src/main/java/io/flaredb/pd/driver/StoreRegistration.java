@@ -211,7 +211,7 @@ record StoreRegistration(
                                             Long.toUnsignedString(ourClusterId))
                             + ", but that store is not registered: it was"
                             + " removed, or the data directory of the store or"
-                            + " of the placement driver was replaced");
+                            + " of the placement driver was replaced; to add this machine again, start it with an empty data directory");
         }
         if (known != null && storeId != 0 && storeId != known.id()) {
             throw new PlacementDriverException.WrongCluster(

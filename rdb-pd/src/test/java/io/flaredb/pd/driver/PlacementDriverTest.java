@@ -216,7 +216,7 @@ class PlacementDriverTest {
                         "data directory belongs to store 4 of cluster %d, but that"
                                 + " store is not registered: it was removed, or the data"
                                 + " directory of the store or of the placement driver was"
-                                + " replaced",
+                                + " replaced; to add this machine again, start it with an empty data directory",
                         driver.clusterId());
     }
 
