@@ -82,6 +82,15 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         }
     }
 
+    /** The cluster version is too low for the request, or too high for the calling node. */
+    public static final class VersionMismatch extends PlacementDriverException {
+        private static final long serialVersionUID = 1L;
+
+        public VersionMismatch(String message) {
+            super(message, null);
+        }
+    }
+
     /** The store or region does not exist. */
     public static final class NotFound extends PlacementDriverException {
         private static final long serialVersionUID = 1L;

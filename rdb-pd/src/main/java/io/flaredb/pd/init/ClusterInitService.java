@@ -15,6 +15,7 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.ChannelCredentials;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -26,6 +27,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.Semaphore;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -213,7 +215,12 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
                                         .addAllSplitKeys(request.getSplitKeysList()))
                         .build();
         pd.createCluster(
-                request.getClusterId(), FIRST_MEMBER_ID, List.of(MetadataCodec.config(config)));
+                request.getClusterId(),
+                FIRST_MEMBER_ID,
+                Stream.concat(
+                                Stream.of(MetadataCodec.config(config)),
+                                MetadataCodec.clusterVersion(ClusterVersion.LATEST).stream())
+                        .toList());
         LOG.info("created cluster {}", request.getClusterId());
         return InitClusterResponse.newBuilder().setNodes(nodes).build();
     }

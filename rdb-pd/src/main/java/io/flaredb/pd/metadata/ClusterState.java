@@ -2,11 +2,14 @@ package io.flaredb.pd.metadata;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.ScheduledStep;
+import io.flaredb.rpc.version.ClusterFeature;
+import io.flaredb.rpc.version.ClusterVersion;
 import java.util.Collection;
 import java.util.List;
 import java.util.NavigableMap;
@@ -30,6 +33,7 @@ import org.jspecify.annotations.Nullable;
  * @param steps the scheduler steps in flight, by region ID in unsigned order
  * @param members the members of the placement driver
  * @param recovery the state of unsafe region recoveries
+ * @param clusterVersion the version that every store and member supports; it never decreases
  */
 public record ClusterState(
         long nextStoreId,
@@ -39,7 +43,8 @@ public record ClusterState(
         ClusterConfig config,
         NavigableMap<Long, ScheduledStep> steps,
         MemberList members,
-        RecoveryState recovery) {
+        RecoveryState recovery,
+        int clusterVersion) {
 
     /** Creates a state with default settings, no steps in flight and no members. */
     public ClusterState(
@@ -55,7 +60,8 @@ public record ClusterState(
                 ClusterConfig.getDefaultInstance(),
                 new TreeMap<>(Long::compareUnsigned),
                 MemberList.EMPTY,
-                RecoveryState.NONE);
+                RecoveryState.NONE,
+                ClusterVersion.LATEST);
     }
 
     /** Returns whether the initial regions have been created. */
@@ -147,7 +153,8 @@ public record ClusterState(
                 config,
                 steps,
                 members,
-                recovery);
+                recovery,
+                clusterVersion);
     }
 
     /** Removes a store. Its ID is never reused. */
@@ -155,7 +162,15 @@ public record ClusterState(
         NavigableMap<Long, StoreRecord> changed = new TreeMap<>(stores);
         changed.remove(id);
         return new ClusterState(
-                nextStoreId, nextPeerId, changed, regions, config, steps, members, recovery);
+                nextStoreId,
+                nextPeerId,
+                changed,
+                regions,
+                config,
+                steps,
+                members,
+                recovery,
+                clusterVersion);
     }
 
     public ClusterState withRegion(RegionRoute route) {
@@ -173,7 +188,8 @@ public record ClusterState(
                 config,
                 steps,
                 members,
-                recovery);
+                recovery,
+                clusterVersion);
     }
 
     public ClusterState withInitialRegions(List<RegionRoute> routes) {
@@ -187,34 +203,92 @@ public record ClusterState(
                 config,
                 steps,
                 members,
-                recovery);
+                recovery,
+                clusterVersion);
     }
 
     /** Allocates a peer ID: the returned state's {@link #nextPeerId} minus one. */
     public ClusterState withPeerIdAllocated() {
         return new ClusterState(
-                nextStoreId, nextPeerId + 1, stores, regions, config, steps, members, recovery);
+                nextStoreId,
+                nextPeerId + 1,
+                stores,
+                regions,
+                config,
+                steps,
+                members,
+                recovery,
+                clusterVersion);
     }
 
     public ClusterState withConfig(ClusterConfig changed) {
         return new ClusterState(
-                nextStoreId, nextPeerId, stores, regions, changed, steps, members, recovery);
+                nextStoreId,
+                nextPeerId,
+                stores,
+                regions,
+                changed,
+                steps,
+                members,
+                recovery,
+                clusterVersion);
     }
 
     /** Replaces all steps in flight. */
     public ClusterState withSteps(NavigableMap<Long, ScheduledStep> changed) {
         return new ClusterState(
-                nextStoreId, nextPeerId, stores, regions, config, changed, members, recovery);
+                nextStoreId,
+                nextPeerId,
+                stores,
+                regions,
+                config,
+                changed,
+                members,
+                recovery,
+                clusterVersion);
     }
 
     public ClusterState withRecovery(RecoveryState changed) {
         return new ClusterState(
-                nextStoreId, nextPeerId, stores, regions, config, steps, members, changed);
+                nextStoreId,
+                nextPeerId,
+                stores,
+                regions,
+                config,
+                steps,
+                members,
+                changed,
+                clusterVersion);
+    }
+
+    public ClusterState withClusterVersion(int raised) {
+        return new ClusterState(
+                nextStoreId, nextPeerId, stores, regions, config, steps, members, recovery, raised);
+    }
+
+    /**
+     * Checks that every node supports a feature.
+     *
+     * @throws PlacementDriverException.VersionMismatch if the cluster version is too low
+     */
+    public void require(ClusterFeature feature) {
+        if (!feature.isEnabledAt(clusterVersion)) {
+            throw new PlacementDriverException.VersionMismatch(
+                    feature.disabledMessage(clusterVersion));
+        }
     }
 
     public ClusterState withMembers(MemberList changed) {
         return new ClusterState(
-                nextStoreId, nextPeerId, stores, regions, config, steps, changed, recovery);
+                nextStoreId,
+                nextPeerId,
+                stores,
+                regions,
+                config,
+                steps,
+                changed,
+                recovery,
+                clusterVersion);
     }
 
     /**

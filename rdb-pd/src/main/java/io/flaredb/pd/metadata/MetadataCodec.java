@@ -10,6 +10,7 @@ import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.ScheduledStep;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.UuidBytes;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.engine.StorageEngine;
@@ -32,6 +33,7 @@ import org.jspecify.annotations.Nullable;
  * <pre>
  * key                        value
  * -------------------------  ---------------------------------------------------------------
+ * "cluster-version"          [u64 version]; absent at version 1, whose releases reject this key
  * "config"                   pdpb.ClusterConfig; if absent, replicas is derived from the regions
  * "lost-stores"              [u64 highest version base] n x [u64 id of a banned store]
  * "members"                  [u64 next member id][pdpb.GetClusterInfoResponse: members only]
@@ -53,6 +55,7 @@ public final class MetadataCodec {
     private static final Bytes TSO_HIGH_WATER_MARK = Bytes.utf8("tso-bound");
     private static final Bytes MEMBERS = Bytes.utf8("members");
     private static final Bytes LEGACY_BOOTSTRAP = Bytes.utf8("bootstrap");
+    private static final Bytes CLUSTER_VERSION = Bytes.utf8("cluster-version");
     private static final Bytes CONFIG = Bytes.utf8("config");
     private static final Bytes NEXT_PEER_ID = Bytes.utf8("next-peer-id");
     private static final Bytes NEXT_STORE_ID = Bytes.utf8("next-store-id");
@@ -92,6 +95,13 @@ public final class MetadataCodec {
 
     public static RawEntry tsoHighWaterMark(long bound) {
         return new RawEntry(TSO_HIGH_WATER_MARK, u64(bound));
+    }
+
+    /** Returns the entries that record a cluster version. The first version has none. */
+    public static List<RawEntry> clusterVersion(int version) {
+        return version <= ClusterVersion.FIRST
+                ? List.of()
+                : List.of(new RawEntry(CLUSTER_VERSION, u64(version)));
     }
 
     public static RawEntry config(ClusterConfig config) {
@@ -207,6 +217,7 @@ public final class MetadataCodec {
         private final Map<Long, RegionRecovery> recoveries = new HashMap<>();
         private RecoveryState recovery = RecoveryState.NONE; // without the pending recoveries
         private long tsoHighWaterMark;
+        private int clusterVersion = ClusterVersion.FIRST;
         private MemberList members = MemberList.EMPTY;
 
         /**
@@ -227,6 +238,8 @@ public final class MetadataCodec {
                 nextStoreId = readU64(key, value);
             } else if (key.equals(NEXT_PEER_ID)) {
                 nextPeerId = readU64(key, value);
+            } else if (key.equals(CLUSTER_VERSION)) {
+                clusterVersion = readClusterVersion(value);
             } else if (key.equals(CONFIG)) {
                 config = ClusterConfig.parseFrom(value.unsafeArray());
             } else if (startsWith(key, STEP)) {
@@ -290,7 +303,8 @@ public final class MetadataCodec {
                             : config,
                     new TreeMap<>(steps),
                     members,
-                    recovery.withPending(recoveries));
+                    recovery.withPending(recoveries),
+                    clusterVersion);
         }
 
         /** Returns the median replica count, or 0 if there are no regions. */
@@ -302,6 +316,19 @@ public final class MetadataCodec {
                     .findFirst()
                     .orElse(0);
         }
+    }
+
+    /**
+     * A member that does not support the version neither opens the directory nor accepts the entry.
+     */
+    private static int readClusterVersion(Bytes value) {
+        long version = readU64(CLUSTER_VERSION, value);
+        if (Long.compareUnsigned(version, ClusterVersion.LATEST) > 0) {
+            throw new IllegalStateException(
+                    "the cluster version is %s, but this release supports only versions up to %d; run a newer release"
+                            .formatted(Long.toUnsignedString(version), ClusterVersion.LATEST));
+        }
+        return (int) version;
     }
 
     private static RecoveryState readLostStores(Bytes value) {

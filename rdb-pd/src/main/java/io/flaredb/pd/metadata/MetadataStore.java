@@ -96,6 +96,7 @@ public final class MetadataStore implements HighWaterMarkStore {
                         .setNextStoreId(current.nextStoreId())
                         .setNextPeerId(current.nextPeerId())
                         .setConfig(current.config())
+                        .setClusterVersion(current.clusterVersion())
                         .addAllLostStoreIds(current.recovery().lostStoreIds());
         for (StoreRecord store : current.stores().values()) {
             checkpoint

@@ -131,6 +131,7 @@ final class RebuildPlan {
                                                 highest(PdCheckpoint::getNextStoreId))
                                         + STORE_ID_MARGIN)
                         .setNextPeerId(nextPeerId)
+                        .setClusterVersion((int) highest(PdCheckpoint::getClusterVersion))
                         .clearStores()
                         .addAllStores(stores.values())
                         .clearLostStoreIds()
@@ -424,6 +425,7 @@ final class RebuildPlan {
         records.add(MetadataCodec.nextStoreId(checkpoint.getNextStoreId()));
         records.add(MetadataCodec.nextPeerId(checkpoint.getNextPeerId()));
         records.add(MetadataCodec.lostStores(recovery));
+        records.addAll(MetadataCodec.clusterVersion(checkpoint.getClusterVersion()));
         if (checkpoint.getConfig().getReplicas()
                 != 0) { // Otherwise it is derived from the regions.
             records.add(

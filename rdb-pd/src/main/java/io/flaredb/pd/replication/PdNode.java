@@ -7,6 +7,7 @@ import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.raft.HostRole;
@@ -19,6 +20,7 @@ import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
@@ -174,7 +176,13 @@ public final class PdNode implements AutoCloseable {
 
     /** Creates a cluster with a random ID; see {@link #createCluster(long, long, List)}. */
     public void createCluster(List<RawEntry> records) {
-        createCluster(new SecureRandom().nextLong(1, Long.MAX_VALUE), FIRST_MEMBER_ID, records);
+        createCluster(
+                new SecureRandom().nextLong(1, Long.MAX_VALUE),
+                FIRST_MEMBER_ID,
+                Stream.concat(
+                                records.stream(),
+                                MetadataCodec.clusterVersion(ClusterVersion.LATEST).stream())
+                        .toList());
     }
 
     /**
