@@ -74,6 +74,7 @@ record InProcessPdClient(PlacementDriver driver) implements PdClient {
                         PlacementDriverException.WrongCluster _,
                         PlacementDriverException.StoreInUse _,
                         PlacementDriverException.NotEnoughStores _,
+                        PlacementDriverException.VersionMismatch _,
                         PlacementDriverException.MembershipRejected _,
                         PlacementDriverException.RecoveryRejected _,
                         PlacementDriverException.BootstrapMismatch _,
