@@ -17,6 +17,10 @@
   <dependencies>
     <dependency>
       <groupId>io.flaredb</groupId>
+      <artifactId>rdb-bytes</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
       <artifactId>rdb-proto</artifactId>
     </dependency>
     <dependency>

@@ -1,11 +1,13 @@
 package io.flaredb.rpc;
 
+import io.flaredb.rpc.auth.AccessControl;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.ServerCredentials;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
+import java.util.Set;
 
 /**
  * The clock, metrics registry, credentials and connection limits that a store or PD gets from the
@@ -17,13 +19,15 @@ import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
  * @param serverCredentials secure the port that the server listens on
  * @param channelCredentials secure the server's connections to the PD and to other stores
  * @param connectionLimits bound the connections that the server accepts
+ * @param accessControl authenticates and authorizes callers; it is enabled if the port has TLS
  */
 public record ServerEnvironment(
         TimeSource clock,
         MeterRegistry meterRegistry,
         ServerCredentials serverCredentials,
         ChannelCredentials channelCredentials,
-        ConnectionLimits connectionLimits) {
+        ConnectionLimits connectionLimits,
+        AccessControl accessControl) {
     /** A registry that turns metrics off. Hot paths compare with it and skip their timing. */
     public static final MeterRegistry NO_METRICS = new CompositeMeterRegistry();
 
@@ -34,24 +38,54 @@ public record ServerEnvironment(
                     NO_METRICS,
                     InsecureServerCredentials.create(),
                     InsecureChannelCredentials.create(),
-                    ConnectionLimits.DEFAULT);
+                    ConnectionLimits.DEFAULT,
+                    AccessControl.DISABLED);
+
+    /** Enables access control if the port has TLS, so that TLS alone never exposes the data. */
+    public ServerEnvironment {
+        if (!(serverCredentials instanceof InsecureServerCredentials)
+                && !accessControl.isEnabled()) {
+            accessControl = AccessControl.enabled(Set.of(), clock::currentTimeMillis);
+        }
+    }
 
     public ServerEnvironment withClock(TimeSource value) {
         return new ServerEnvironment(
-                value, meterRegistry, serverCredentials, channelCredentials, connectionLimits);
+                value,
+                meterRegistry,
+                serverCredentials,
+                channelCredentials,
+                connectionLimits,
+                accessControl);
     }
 
     public ServerEnvironment withMeterRegistry(MeterRegistry value) {
         return new ServerEnvironment(
-                clock, value, serverCredentials, channelCredentials, connectionLimits);
+                clock,
+                value,
+                serverCredentials,
+                channelCredentials,
+                connectionLimits,
+                accessControl);
     }
 
     public ServerEnvironment withCredentials(ServerCredentials server, ChannelCredentials channel) {
-        return new ServerEnvironment(clock, meterRegistry, server, channel, connectionLimits);
+        return new ServerEnvironment(
+                clock, meterRegistry, server, channel, connectionLimits, accessControl);
     }
 
     public ServerEnvironment withConnectionLimits(ConnectionLimits value) {
         return new ServerEnvironment(
-                clock, meterRegistry, serverCredentials, channelCredentials, value);
+                clock, meterRegistry, serverCredentials, channelCredentials, value, accessControl);
+    }
+
+    public ServerEnvironment withAccessControl(AccessControl value) {
+        return new ServerEnvironment(
+                clock,
+                meterRegistry,
+                serverCredentials,
+                channelCredentials,
+                connectionLimits,
+                value);
     }
 }

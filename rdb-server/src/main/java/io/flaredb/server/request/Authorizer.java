@@ -1,6 +1,8 @@
 package io.flaredb.server.request;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.KeyAccess;
 
 /**
  * Decides whether a caller may access keys. {@link KvHandler} consults it for every key and range
@@ -18,5 +20,5 @@ public interface Authorizer {
      * @param keys the range as requested, before it is limited to the region. A single key {@code
      *     k} is passed as {@code [k, k.next())}.
      */
-    boolean allows(CallerIdentity caller, Permission permission, KeyRange keys);
+    boolean allows(CallerIdentity caller, KeyAccess permission, KeyRange keys);
 }

@@ -5,6 +5,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;

@@ -6,6 +6,7 @@ import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.KeyReservations;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -17,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param <R> the response message
  */
 sealed interface KvOperation<R> {
-    Permission permission();
+    KeyAccess permission();
 
     KeyScope scope();
 
@@ -36,8 +37,8 @@ sealed interface KvOperation<R> {
             Function<KeyRange, R> read)
             implements KvOperation<R> {
         @Override
-        public Permission permission() {
-            return Permission.READ;
+        public KeyAccess permission() {
+            return KeyAccess.READ;
         }
     }
 
@@ -48,7 +49,7 @@ sealed interface KvOperation<R> {
      * @param updateId identifies the update that a compare-and-swap belongs to; otherwise 0
      */
     record Write<R>(
-            Permission permission,
+            KeyAccess permission,
             KeyScope scope,
             Command command,
             RequestId id,
@@ -56,7 +57,7 @@ sealed interface KvOperation<R> {
             ResponseFactory<R> response)
             implements KvOperation<R> {
         Write(
-                Permission permission,
+                KeyAccess permission,
                 KeyScope scope,
                 Command command,
                 RequestId id,
@@ -73,8 +74,8 @@ sealed interface KvOperation<R> {
     record Reserve<R>(Bytes key, KeyReservations.Request reservation, Read<R> read, R notGranted)
             implements KvOperation<R> {
         @Override
-        public Permission permission() {
-            return Permission.READ_WRITE;
+        public KeyAccess permission() {
+            return KeyAccess.READ_WRITE;
         }
 
         @Override
@@ -87,8 +88,8 @@ sealed interface KvOperation<R> {
     record Resolve<R>(KeyScope scope, RequestId id, Function<DedupResult, R> response)
             implements KvOperation<R> {
         @Override
-        public Permission permission() {
-            return Permission.WRITE;
+        public KeyAccess permission() {
+            return KeyAccess.WRITE;
         }
     }
 

@@ -37,6 +37,7 @@ import io.flaredb.proto.kv.RawScanRequest;
 import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.request.KvOperation.Resolve;
 import io.flaredb.server.request.KvOperation.Write;
@@ -126,7 +127,7 @@ final class KvOperations {
     private static KvOperation<RawPutResponse> rawPut(RawPutRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Write<>(
-                Permission.WRITE,
+                KeyAccess.WRITE,
                 KeyScope.of(key),
                 new Command.RawPut(key, KvRequestValidator.value(request.getValue())),
                 request.getRequestId(),
@@ -148,7 +149,7 @@ final class KvOperations {
     private static KvOperation<RawDeleteResponse> rawDelete(RawDeleteRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Write<>(
-                Permission.WRITE,
+                KeyAccess.WRITE,
                 KeyScope.of(key),
                 new Command.RawDelete(key),
                 request.getRequestId(),
@@ -188,7 +189,7 @@ final class KvOperations {
     private static KvOperation<RawBatchPutResponse> rawBatchPut(RawBatchPutRequest request) {
         List<RawEntry> entries = KvRequestValidator.entries(request.getEntriesList());
         return new Write<>(
-                Permission.WRITE,
+                KeyAccess.WRITE,
                 new KeyScope.Keys(entries.stream().map(RawEntry::key).toList()),
                 new Command.RawPutAll(entries),
                 request.getRequestId(),
@@ -202,7 +203,7 @@ final class KvOperations {
         Bytes value = KvRequestValidator.value(request.getValue());
         boolean wantValue = request.getWantCurrentValue();
         return new Write<>(
-                Permission.READ_WRITE,
+                KeyAccess.READ_WRITE,
                 KeyScope.of(key),
                 new Command.CompareAndSwap(key, request.getExpectedVersion(), value),
                 request.getRequestId(),
@@ -217,7 +218,7 @@ final class KvOperations {
         Bytes key = KvRequestValidator.key(request.getKey());
         boolean wantValue = request.getWantCurrentValue();
         return new Write<>(
-                Permission.READ_WRITE,
+                KeyAccess.READ_WRITE,
                 KeyScope.of(key),
                 new Command.CompareAndDelete(key, request.getExpectedVersion()),
                 request.getRequestId(),
@@ -229,7 +230,7 @@ final class KvOperations {
     private static KvOperation<CasPutResponse> casPut(CasPutRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Write<>(
-                Permission.WRITE,
+                KeyAccess.WRITE,
                 KeyScope.of(key),
                 new Command.CasPut(key, KvRequestValidator.value(request.getValue())),
                 request.getRequestId(),
@@ -239,7 +240,7 @@ final class KvOperations {
     private static KvOperation<CasIncrementResponse> casIncrement(CasIncrementRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Write<>(
-                Permission.READ_WRITE,
+                KeyAccess.READ_WRITE,
                 KeyScope.of(key),
                 new Command.CasIncrement(key, request.getDelta()),
                 request.getRequestId(),
@@ -299,7 +300,7 @@ final class KvOperations {
     private static KvOperation<CasBatchResponse> casBatch(CasBatchRequest request) {
         List<CasStep> operations = KvRequestValidator.casOperations(request.getOperationsList());
         return new Write<>(
-                Permission.READ_WRITE,
+                KeyAccess.READ_WRITE,
                 new KeyScope.Keys(operations.stream().map(CasStep::key).toList()),
                 new Command.CasBatch(operations),
                 request.getRequestId(),
@@ -310,7 +311,7 @@ final class KvOperations {
             DeleteRangeRequest request, Function<KeyRange, Command> command) {
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
         return new Write<>(
-                Permission.WRITE,
+                KeyAccess.WRITE,
                 new KeyScope.WholeRange(range),
                 command.apply(range),
                 request.getRequestId(),

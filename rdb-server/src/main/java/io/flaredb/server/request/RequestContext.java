@@ -1,5 +1,6 @@
 package io.flaredb.server.request;
 
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.WriteAdmission;
 import java.time.Duration;
 import java.util.concurrent.Executor;

@@ -1,7 +1,7 @@
 package io.flaredb.server.rpc;
 
 import com.google.protobuf.MessageLite;
-import io.flaredb.server.request.CallerIdentity;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.Responder;

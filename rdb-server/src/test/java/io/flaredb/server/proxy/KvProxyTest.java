@@ -7,7 +7,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RawPutResponse;
 import io.flaredb.rpc.HostAndPort;
-import io.flaredb.server.request.CallerIdentity;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.RequestFailure.Code;

@@ -19,13 +19,13 @@ import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.request.Authorizer;
-import io.flaredb.server.request.CallerIdentity;
-import io.flaredb.server.request.Permission;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.storage.RegionId;
 import io.grpc.CallOptions;
@@ -62,7 +62,7 @@ class RequestPathTest {
         DIRECT
     }
 
-    private record AccessCheck(CallerIdentity caller, Permission permission, KeyRange keys) {}
+    private record AccessCheck(CallerIdentity caller, KeyAccess permission, KeyRange keys) {}
 
     @TempDir Path dataDir;
     private final MeterRegistry meters = new SimpleMeterRegistry();
@@ -112,10 +112,10 @@ class RequestPathTest {
                 transport == Transport.DIRECT ? CallerIdentity.EMBEDDED : CallerIdentity.ANONYMOUS;
         assertThat(checks)
                 .containsExactly(
-                        new AccessCheck(caller, Permission.WRITE, only("k")),
-                        new AccessCheck(caller, Permission.READ, only("k")),
-                        new AccessCheck(caller, Permission.WRITE, only("secret")),
-                        new AccessCheck(caller, Permission.READ, only("k")));
+                        new AccessCheck(caller, KeyAccess.WRITE, only("k")),
+                        new AccessCheck(caller, KeyAccess.READ, only("k")),
+                        new AccessCheck(caller, KeyAccess.WRITE, only("secret")),
+                        new AccessCheck(caller, KeyAccess.READ, only("k")));
         assertThat(meters.get("flaredb.requests").timers())
                 .extracting(timer ->
                         timer.getId().getTag("operation")
@@ -162,7 +162,7 @@ class RequestPathTest {
         protectsSecret = true;
         assertThatThrownBy(() -> call(transport, method, request), "%s", method)
                 .hasMessageContaining("PERMISSION_DENIED");
-        assertThat(checks.getLast().permission() == Permission.READ)
+        assertThat(checks.getLast().permission() == KeyAccess.READ)
                 .as("%s needs only read permission", method)
                 .isEqualTo(method.kind() == KvMethod.Kind.READ);
 

@@ -1,7 +1,7 @@
-package io.flaredb.server.request;
+package io.flaredb.rpc.auth;
 
 /** The access to keys that an operation requires. */
-public enum Permission {
+public enum KeyAccess {
     READ,
     WRITE,
     /** Required by conditional writes and increments, whose results reveal the current value. */

@@ -1,0 +1,225 @@
+package io.flaredb.rpc.auth;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.google.common.hash.Hashing;
+import com.google.protobuf.ByteString;
+import io.flaredb.proto.auth.AccessPolicy;
+import io.flaredb.rpc.auth.CallerIdentity.Kind;
+import io.flaredb.rpc.auth.PolicyIndex.UserToken;
+import io.grpc.Status;
+import io.grpc.StatusException;
+import java.security.cert.X509Certificate;
+import java.time.Instant;
+import java.util.Set;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Authenticates callers and looks up their privileges in the newest access policy that this process
+ * has received. A process has one instance, which its store and its PD member share.
+ *
+ * <p>A check fails with one of three statuses. UNAUTHENTICATED: the credentials are missing or
+ * invalid. PERMISSION_DENIED: the caller lacks a permission. UNAVAILABLE: the process has no policy
+ * yet. No method blocks. Thread-safe.
+ */
+public final class AccessControl {
+    private static final PolicyIndex NO_POLICY = new PolicyIndex(AccessPolicy.getDefaultInstance());
+
+    /** Allows everything. It is shared by all servers without TLS, so it retains no policy. */
+    public static final AccessControl DISABLED =
+            new AccessControl(false, Set.of(), System::currentTimeMillis);
+
+    private final boolean enabled;
+    private final Set<String> nodeNames;
+    private final LongSupplier wallClock;
+    private final AuditLog audit = new AuditLog(System::nanoTime);
+    private volatile PolicyIndex index = NO_POLICY; // written under the lock of this object
+
+    private AccessControl(boolean enabled, Set<String> nodeNames, LongSupplier wallClock) {
+        this.enabled = enabled;
+        this.nodeNames = Set.copyOf(nodeNames);
+        this.wallClock = wallClock;
+    }
+
+    /**
+     * Returns the access control of a process with TLS.
+     *
+     * @param nodeNames the common names and DNS names that identify a node certificate, in addition
+     *     to the common name {@code node}
+     * @param wallClock milliseconds since the Unix epoch, for the expiry of credentials
+     */
+    public static AccessControl enabled(Set<String> nodeNames, LongSupplier wallClock) {
+        return new AccessControl(true, nodeNames, wallClock);
+    }
+
+    public boolean isEnabled() {
+        return enabled;
+    }
+
+    public AuditLog audit() {
+        return audit;
+    }
+
+    /**
+     * Enforces a policy from now on, also on open streams, unless a newer one is in force. Until
+     * the first call, only nodes and root's certificate are accepted, and other users receive
+     * UNAVAILABLE. Call it for the empty policy of revision 0 as well.
+     */
+    public synchronized void update(AccessPolicy policy) {
+        if (enabled && (index == NO_POLICY || policy.getRevision() > policy().getRevision())) {
+            index = new PolicyIndex(policy);
+        }
+    }
+
+    /** Returns the policy in force. It is empty if access control is disabled. */
+    public AccessPolicy policy() {
+        return index.policy();
+    }
+
+    /** Returns whether a certificate that the CA has issued identifies a node. */
+    public boolean isNode(X509Certificate certificate) {
+        String name = CertificateNames.commonName(certificate);
+        return name.equals(CallerIdentity.NODE.name())
+                || nodeNames.contains(name)
+                || (!nodeNames.isEmpty()
+                        && CertificateNames.dnsNames(certificate).anyMatch(nodeNames::contains));
+    }
+
+    /**
+     * Identifies a caller. A token takes precedence over a certificate, also if it is invalid.
+     *
+     * @param certificate the client certificate that the TLS handshake has verified, if any
+     * @param authorization the value of the {@code authorization} header, if any
+     * @return a node or an existing user; {@link CallerIdentity#ANONYMOUS} only if access control
+     *     is disabled
+     */
+    public CallerIdentity authenticate(
+            @Nullable X509Certificate certificate, @Nullable String authorization)
+            throws StatusException {
+        CallerIdentity caller = identify(certificate, authorization);
+        var _ = privilegesOf(caller);
+        return caller;
+    }
+
+    /** Finds the identity that credentials name. {@link #privilegesOf} must still accept it. */
+    CallerIdentity identify(@Nullable X509Certificate certificate, @Nullable String authorization)
+            throws StatusException {
+        if (!enabled) {
+            return CallerIdentity.ANONYMOUS;
+        }
+        if (authorization != null) {
+            return identifyToken(authorization);
+        }
+        if (certificate == null) {
+            return CallerIdentity.ANONYMOUS;
+        }
+        if (hasExpired(certificate)) { // a connection or a TLS session can outlive it
+            throw unauthenticated(
+                    "the client certificate expired at %s; renew it"
+                            .formatted(certificate.getNotAfter().toInstant()));
+        }
+        return isNode(certificate)
+                ? CallerIdentity.NODE
+                : CallerIdentity.user(CertificateNames.commonName(certificate));
+    }
+
+    /** Returns whether a certificate's validity period has ended. */
+    public boolean hasExpired(X509Certificate certificate) {
+        return wallClock.getAsLong() > certificate.getNotAfter().toInstant().toEpochMilli();
+    }
+
+    private CallerIdentity identifyToken(String authorization) throws StatusException {
+        String scheme = "Bearer ";
+        if (!authorization.regionMatches(true, 0, scheme, 0, scheme.length())) {
+            throw unauthenticated(
+                    "the authorization header is malformed; it must be \"Bearer TOKEN\"");
+        }
+        String token = authorization.substring(scheme.length()).strip();
+        PolicyIndex current = index;
+        UserToken found =
+                current.tokenWithHash(
+                        ByteString.copyFrom(Hashing.sha256().hashString(token, UTF_8).asBytes()));
+        if (found == null) {
+            throw unknown(current, "the token is unknown or has been revoked; create a new one");
+        }
+        return new CallerIdentity(Kind.USER, found.user(), found.token().getId(), false, null);
+    }
+
+    /**
+     * Returns the identity under which a request runs.
+     *
+     * @param user the user that the request names as its origin; empty if it names none
+     * @throws StatusException if a caller that is not a node names a user
+     */
+    public CallerIdentity onBehalfOf(CallerIdentity sender, String user) throws StatusException {
+        if (user.isEmpty() || !enabled) {
+            return sender;
+        }
+        if (sender.kind() != Kind.NODE) {
+            throw Status.PERMISSION_DENIED
+                    .withDescription(
+                            sender + " cannot send a request on behalf of a user; only a node can")
+                    .asException();
+        }
+        return new CallerIdentity(Kind.USER, user, "", true, sender.address());
+    }
+
+    /**
+     * Returns a caller's privileges under the current policy. A node may access all keys.
+     *
+     * @throws StatusException if the caller is anonymous, or its user or token is no longer valid
+     */
+    public Privileges privilegesOf(CallerIdentity caller) throws StatusException {
+        if (!enabled) {
+            return Privileges.ALL;
+        }
+        return switch (caller.kind()) {
+            case NODE, EMBEDDED -> Privileges.ALL;
+            case USER -> privilegesOfUser(caller);
+            case ANONYMOUS ->
+                    throw unauthenticated(
+                            "the caller has no credentials; present a client certificate or a token");
+        };
+    }
+
+    private Privileges privilegesOfUser(CallerIdentity caller) throws StatusException {
+        PolicyIndex current = index;
+        if (!caller.tokenId().isEmpty()) {
+            checkToken(caller, current.tokenWithId(caller.tokenId()));
+        }
+        Privileges privileges = current.privilegesOf(caller.name());
+        if (privileges == null) {
+            throw unknown(current, caller + " does not exist; create it with flaredb user create");
+        }
+        return privileges;
+    }
+
+    private void checkToken(CallerIdentity caller, @Nullable UserToken stored)
+            throws StatusException {
+        if (stored == null || !stored.user().equals(caller.name())) {
+            throw unauthenticated(
+                    "token %s has been revoked; create a new one".formatted(caller.tokenId()));
+        }
+        long expiresMs = stored.token().getExpiresMs();
+        if (expiresMs != 0 && wallClock.getAsLong() >= expiresMs) {
+            throw unauthenticated(
+                    "token %s expired at %s; create a new one"
+                            .formatted(caller.tokenId(), Instant.ofEpochMilli(expiresMs)));
+        }
+    }
+
+    /** A process without a policy cannot tell whether a user or a token exists. */
+    private static StatusException unknown(PolicyIndex searched, String description) {
+        return searched == NO_POLICY
+                ? Status.UNAVAILABLE
+                        .withDescription(
+                                "the server has no users yet, because it is starting or its cluster is not initialized; retry, or use root's certificate")
+                        .asException()
+                : unauthenticated(description);
+    }
+
+    private static StatusException unauthenticated(String description) {
+        return Status.UNAUTHENTICATED.withDescription(description).asException();
+    }
+}

@@ -1,0 +1,78 @@
+package io.flaredb.rpc.auth;
+
+import io.grpc.Context;
+import java.net.SocketAddress;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The authenticated sender of a request. It contains no secret and no permissions: {@link
+ * AccessControl} looks those up in the current policy for every request.
+ *
+ * @param name the user's name, or the kind in lower case if the caller is not a user
+ * @param tokenId the ID of the token that the user presented; empty if there was none
+ * @param forwarded whether a node sent the request on behalf of the user
+ * @param address the remote address of the connection, if it is known
+ */
+public record CallerIdentity(
+        Kind kind,
+        String name,
+        String tokenId,
+        boolean forwarded,
+        @Nullable SocketAddress address) {
+    /** The built-in user, who has every permission and needs no policy. */
+    public static final String ROOT = "root";
+
+    /** A remote client that has not authenticated. Without TLS, this is every remote caller. */
+    public static final CallerIdentity ANONYMOUS =
+            new CallerIdentity(Kind.ANONYMOUS, "anonymous", "", false, null);
+
+    /** The application that embeds the store in its own process. */
+    public static final CallerIdentity EMBEDDED =
+            new CallerIdentity(Kind.EMBEDDED, "embedded", "", false, null);
+
+    /** Another process of the cluster. */
+    public static final CallerIdentity NODE =
+            new CallerIdentity(Kind.NODE, "node", "", false, null);
+
+    static final Context.Key<CallerIdentity> CONTEXT_KEY =
+            Context.keyWithDefault("flaredb-caller", ANONYMOUS);
+
+    /** The kinds of callers. */
+    public enum Kind {
+        ANONYMOUS,
+        EMBEDDED,
+        NODE,
+        USER
+    }
+
+    /** Returns the caller of the gRPC call that the current thread is handling. */
+    public static CallerIdentity current() {
+        return CONTEXT_KEY.get();
+    }
+
+    /** Returns the identity of a user who has presented a client certificate. */
+    public static CallerIdentity user(String name) {
+        return new CallerIdentity(Kind.USER, name, "", false, null);
+    }
+
+    /** Returns the user's name, or an empty string if the caller is not a user. */
+    public String userName() {
+        return kind == Kind.USER ? name : "";
+    }
+
+    /** Returns this identity with the remote address of its connection. */
+    public CallerIdentity from(@Nullable SocketAddress remote) {
+        return new CallerIdentity(kind, name, tokenId, forwarded, remote);
+    }
+
+    /** Describes the caller for an error message. */
+    @Override
+    public String toString() {
+        return switch (kind) {
+            case ANONYMOUS -> "an anonymous caller";
+            case EMBEDDED -> "the embedding application";
+            case NODE -> "a node";
+            case USER -> "user \"" + AuditLog.printable(name) + "\"";
+        };
+    }
+}
