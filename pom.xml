@@ -18,6 +18,8 @@
   <modules>
     <module>rdb-bytes</module>
     <module>rdb-proto</module>
+    <module>rdb-cert</module>
+    <module>tools/testcerts</module>
     <module>rdb-rpc</module>
     <module>rdb-storage</module>
     <module>rdb-kv</module>
@@ -92,6 +94,16 @@
       <dependency>
         <groupId>io.flaredb</groupId>
         <artifactId>rdb-proto</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
+        <artifactId>rdb-cert</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
+        <artifactId>rdb-testcerts</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>
@@ -180,6 +192,13 @@
         <groupId>org.junit</groupId>
         <artifactId>junit-bom</artifactId>
         <version>6.1.3</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+      <dependency>
+        <groupId>org.bouncycastle</groupId>
+        <artifactId>bc-jdk18on-bom</artifactId>
+        <version>1.87</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>

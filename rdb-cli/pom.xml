@@ -75,6 +75,15 @@
       <artifactId>jul-to-slf4j</artifactId>
       <scope>provided</scope>
     </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-cert</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-testcerts</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>

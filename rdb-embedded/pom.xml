@@ -27,6 +27,11 @@
       <groupId>io.flaredb</groupId>
       <artifactId>rdb-server</artifactId>
     </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-testcerts</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>

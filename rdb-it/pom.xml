@@ -70,6 +70,11 @@
       <artifactId>rocksdbjni</artifactId>
       <scope>test</scope>
     </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-testcerts</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>

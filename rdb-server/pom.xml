@@ -59,5 +59,10 @@
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
     </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-testcerts</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 </project>

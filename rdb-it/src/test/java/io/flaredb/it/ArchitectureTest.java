@@ -45,6 +45,7 @@ class ArchitectureTest {
                         .withImportOption(new DoNotIncludeTests())
                         .withImportOption(location -> !location.contains("io/flaredb/it/"))
                         .withImportOption(location -> !location.contains("io/flaredb/shaded/"))
+                        .withImportOption(location -> !location.contains("io/flaredb/testcerts/"))
                         .importPackages("io.flaredb");
     }
 
@@ -55,6 +56,7 @@ class ArchitectureTest {
                 .containsExactlyInAnyOrder(
                         "bytes",
                         "proto",
+                        "cert",
                         "rpc",
                         "storage",
                         "kv",
@@ -71,6 +73,7 @@ class ArchitectureTest {
     @CsvSource({
         "bytes,    ''",
         "proto,    ''",
+        "cert,     'proto'",
         "rpc,      'bytes proto'",
         "storage,  'bytes'",
         "kv,       'bytes storage'",
@@ -80,7 +83,7 @@ class ArchitectureTest {
         "client,   'bytes proto'",
         "embedded, 'bytes proto rpc storage pd server client'",
         "bench,    'bytes client'",
-        "cli,      'bytes proto rpc storage pd server client embedded bench'"
+        "cli,      'bytes proto cert rpc storage pd server client embedded bench'"
     })
     void moduleDependsOnlyOnLowerModules(String module, String lowerModules) {
         Set<String> allowed =
@@ -102,6 +105,7 @@ class ArchitectureTest {
         // The benchmark baselines measure plain RocksDB.
         "org.rocksdb..,       'io.flaredb.storage.. io.flaredb.bench.baseline..'",
         "io.flaredb.shaded.., 'io.flaredb.raft..'",
+        "org.bouncycastle..,  'io.flaredb.cert..'",
         "picocli..,           'io.flaredb.cli..'",
         "ch.qos.logback..,    'io.flaredb.cli..'",
         "com.google.gson..,   'io.flaredb.cli.. io.flaredb.bench.report..'"

@@ -1,0 +1,67 @@
+package io.flaredb.proto.tls;
+
+import java.io.IOException;
+import java.security.GeneralSecurityException;
+import java.security.KeyStore;
+import java.security.PrivateKey;
+import java.security.cert.X509Certificate;
+import java.util.List;
+import javax.net.ssl.TrustManagerFactory;
+import javax.net.ssl.X509ExtendedTrustManager;
+import org.jspecify.annotations.Nullable;
+
+/** One parsed version of the files of a {@link TlsFiles}. Immutable. */
+public final class TlsMaterial {
+    private final List<PemFile> files;
+    private final List<X509Certificate> authorities;
+    private final List<X509Certificate> chain;
+    private final @Nullable PrivateKey key;
+    private final X509ExtendedTrustManager trustManager;
+
+    /** Parses the CA file, optionally followed by the certificate file and the key file. */
+    TlsMaterial(List<PemFile> files) {
+        this.files = files;
+        this.authorities = files.get(0).certificates();
+        this.chain = files.size() > 1 ? files.get(1).certificates() : List.of();
+        this.key = files.size() > 1 ? files.get(2).privateKeyOf(files.get(1)) : null;
+        this.trustManager = trustManager(authorities);
+    }
+
+    /** Returns the trusted CA certificates. */
+    public List<X509Certificate> authorities() {
+        return authorities;
+    }
+
+    /** Returns this process's certificate and its intermediate CAs, or an empty list. */
+    public List<X509Certificate> chain() {
+        return chain;
+    }
+
+    /** Returns a trust manager that trusts exactly the {@link #authorities}. */
+    public X509ExtendedTrustManager trustManager() {
+        return trustManager;
+    }
+
+    @Nullable PrivateKey key() {
+        return key;
+    }
+
+    List<PemFile> files() {
+        return files;
+    }
+
+    private static X509ExtendedTrustManager trustManager(List<X509Certificate> authorities) {
+        try {
+            KeyStore store = KeyStore.getInstance("PKCS12");
+            store.load(null, null);
+            for (int i = 0; i < authorities.size(); i++) {
+                store.setCertificateEntry("ca" + i, authorities.get(i));
+            }
+            TrustManagerFactory factory = TrustManagerFactory.getInstance("PKIX");
+            factory.init(store);
+            return (X509ExtendedTrustManager) factory.getTrustManagers()[0];
+        } catch (GeneralSecurityException | IOException e) {
+            throw new IllegalStateException("the JVM does not support PKIX validation", e);
+        }
+    }
+}
