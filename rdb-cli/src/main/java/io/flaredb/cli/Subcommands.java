@@ -8,6 +8,7 @@ import io.flaredb.cli.admin.SchedulerCommand;
 import io.flaredb.cli.admin.StatusCommand;
 import io.flaredb.cli.admin.StoreCommand;
 import io.flaredb.cli.bench.BenchCommand;
+import io.flaredb.cli.daemon.DaemonCommand;
 import io.flaredb.cli.daemon.PdCommand;
 import io.flaredb.cli.daemon.ServerCommand;
 import io.flaredb.cli.dev.DevCommand;
@@ -70,7 +71,17 @@ final class Subcommands {
                         .filter(command -> !NEED_ALL_COMMANDS.contains(command))
                         .toList();
         (requested.isEmpty() ? ALL : requested).forEach(line::addSubcommand);
+        CommandLine config = line.getSubcommands().get("config");
+        if (config != null) { // ConfigCommand cannot list these without a cycle between packages
+            config.addSubcommand(new ServerConfigCommand.Check());
+            config.addSubcommand(new ServerConfigCommand.Print());
+        }
         return line;
+    }
+
+    /** Returns the commands that run servers. */
+    static List<Class<?>> servers() {
+        return ALL.stream().filter(DaemonCommand.class::isAssignableFrom).toList();
     }
 
     /** Returns the first argument that is not a global option or its value, or an empty string. */

@@ -208,7 +208,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
                                 + " empty directory, or one created by an embedded"
                                 + " store or flaredb dev");
             }
-            DataDirectory.rejectForeignFiles(dataDir);
+            DataDirectory.checkUsable(dataDir);
         } catch (IOException e) {
             throw new RequestRejectedException(
                     "data directory " + dataDir + " cannot be used: " + e, e);

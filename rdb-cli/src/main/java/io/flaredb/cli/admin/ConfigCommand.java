@@ -16,7 +16,7 @@ import picocli.CommandLine.Parameters;
 /** Implements the {@code flaredb config} commands, which show and change a cluster's settings. */
 @Command(
         name = "config",
-        description = "Show and change the cluster's settings.",
+        description = "Show and change the cluster's settings, or check a server's configuration.",
         subcommands = {ConfigCommand.ShowConfig.class, ConfigCommand.SetConfig.class})
 public final class ConfigCommand extends CommandGroup {
     record ConfigJson(int replicas, int pdMembers, long maxStoreDownTimeMs) {}

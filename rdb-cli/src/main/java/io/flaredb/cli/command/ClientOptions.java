@@ -72,8 +72,16 @@ public final class ClientOptions {
 
     /** Returns a writer for the command's result. */
     public Output output() {
-        return new Output(
-                environment(), inherited(options -> options.output, OutputFormat.TEXT), encoding());
+        return new Output(environment(), outputFormat(mixee), encoding());
+    }
+
+    /**
+     * Returns the value of {@code --output} for a command, which may inherit it from its parents.
+     */
+    public static OutputFormat outputFormat(CommandSpec command) {
+        OutputFormat format =
+                InheritedOptions.find(command, ClientOptions.class, options -> options.output);
+        return format == null ? OutputFormat.TEXT : format;
     }
 
     /**

@@ -251,7 +251,8 @@ public final class Converters {
         }
     }
 
-    static final class OutputFormats extends Choice<OutputFormat> {
+    /** Parses an output format. */
+    public static final class OutputFormats extends Choice<OutputFormat> {
         OutputFormats() {
             super(OutputFormat.values());
         }

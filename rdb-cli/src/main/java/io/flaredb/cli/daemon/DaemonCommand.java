@@ -1,15 +1,18 @@
 package io.flaredb.cli.daemon;
 
 import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.logging.LogLevel;
 import io.flaredb.cli.logging.Logging;
 import io.flaredb.cli.output.CliEnvironment;
+import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.proto.connect.PdLocator;
 import io.flaredb.rpc.ConnectionLimits;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.poll.BusyPoll;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
@@ -57,6 +60,17 @@ public abstract class DaemonCommand implements Callable<Integer> {
     @Spec protected CommandSpec spec;
 
     @Option(
+            names = Configuration.OPTION,
+            paramLabel = "FILE",
+            order = -2,
+            description =
+                    "TOML file with options, for example data-dir = \"data\". Environment variables such as"
+                            + " FLAREDB_DATA_DIR override the file, and flags override both. Default:"
+                            + " $FLAREDB_CONFIG, or none.")
+    @SuppressWarnings("UnusedVariable") // read by Configuration
+    private @Nullable Path configFile;
+
+    @Option(
             names = "--max-connections",
             paramLabel = "N",
             order = 98,
@@ -101,6 +115,8 @@ public abstract class DaemonCommand implements Callable<Integer> {
     @Override
     public final Integer call() {
         rejectClientOptions();
+        Configuration configuration = configure();
+        check(configuration);
         CliEnvironment environment = CliEnvironment.of(spec);
         Logging.configure(logLevel(environment), environment.log());
         if (child) {
@@ -111,6 +127,37 @@ public abstract class DaemonCommand implements Callable<Integer> {
         }
         return serve(environment).number();
     }
+
+    /**
+     * Assigns the settings of the configuration file and the environment to this command's options.
+     *
+     * @throws CommandException if the file or a variable is invalid
+     */
+    public final Configuration configure() {
+        return Configuration.load(spec, CliEnvironment.of(spec).variables());
+    }
+
+    /**
+     * Runs the startup checks that open no port and change no file. Call {@link #configure} first.
+     *
+     * @throws ParameterException if options are missing or contradict each other
+     * @throws CommandException if a file or directory is unusable
+     */
+    public final void check(Configuration configuration) {
+        configuration.checkRequired();
+        try {
+            checkOptions();
+        } catch (ParameterException e) {
+            throw new ParameterException(
+                    spec.commandLine(), configuration.explain(String.valueOf(e.getMessage())), e);
+        } catch (CommandException e) {
+            throw new CommandException(
+                    e.exitCode(), configuration.explain(String.valueOf(e.getMessage())));
+        }
+    }
+
+    /** Implements {@link #check} for the options of the subclass. */
+    protected abstract void checkOptions();
 
     /** Rejects client options before the subcommand, which would otherwise be silently ignored. */
     private void rejectClientOptions() {

@@ -2,19 +2,20 @@ package io.flaredb.cli.daemon;
 
 import io.flaredb.cli.admin.PdMemberCommand;
 import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.config.RequiredSetting;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.storage.datadir.DataDirectory;
 import java.nio.file.Path;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.MissingParameterException;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
@@ -29,12 +30,12 @@ import picocli.CommandLine.Option;
 public final class PdCommand extends DaemonCommand {
     private static final Logger LOG = LoggerFactory.getLogger(PdCommand.class);
 
-    // picocli would also demand a required option for the subcommands.
+    @RequiredSetting
     @Option(
             names = "--data-dir",
             paramLabel = "DIR",
             description = "Data directory; created if it does not exist. Required to run PD.")
-    private @Nullable Path dataDir;
+    private Path dataDir;
 
     @Mixin private AddressOptions addressOptions;
 
@@ -48,18 +49,23 @@ public final class PdCommand extends DaemonCommand {
     @Mixin private StoreDownTimeOption storeDownTime;
 
     @Override
+    protected void checkOptions() {
+        addressOptions.address(PdOption.DEFAULT);
+        joinList();
+        DataDirectory.checkUsable(dataDir);
+    }
+
+    private List<HostAndPort> joinList() {
+        return join == null ? List.of() : parseJoinList(join);
+    }
+
+    @Override
     protected ExitCode serve(CliEnvironment environment) {
-        Path directory = dataDir;
-        if (directory == null) {
-            throw new MissingParameterException(
-                    spec.commandLine(),
-                    spec.findOption("--data-dir"),
-                    "Missing required option: '--data-dir=DIR'");
-        }
+
         ServerAddress address = addressOptions.address(PdOption.DEFAULT);
-        List<HostAndPort> joinList = join == null ? List.of() : parseJoinList(join);
+        List<HostAndPort> joinList = joinList();
         Daemon daemon = new Daemon();
-        return daemon.run(environment, () -> start(address, directory, joinList, daemon));
+        return daemon.run(environment, () -> start(address, dataDir, joinList, daemon));
     }
 
     private Daemon.Servers start(

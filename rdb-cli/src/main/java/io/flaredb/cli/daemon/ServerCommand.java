@@ -2,12 +2,14 @@ package io.flaredb.cli.daemon;
 
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.config.RequiredSetting;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
+import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.meta.StoreIdentity;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -22,11 +24,11 @@ import picocli.CommandLine.Option;
 public final class ServerCommand extends DaemonCommand {
     public static final String DEFAULT_ADDRESS = "127.0.0.1:20160";
 
+    @RequiredSetting
     @Option(
             names = "--data-dir",
-            required = true,
             paramLabel = "DIR",
-            description = "Data directory; created if it does not exist.")
+            description = "Data directory; created if it does not exist. Required.")
     private Path dataDir;
 
     @Mixin private AddressOptions addressOptions;
@@ -59,6 +61,13 @@ public final class ServerCommand extends DaemonCommand {
     private Duration joinTimeout;
 
     @Mixin private DataLossOption dataLoss;
+
+    @Override
+    protected void checkOptions() {
+        addressOptions.address(DEFAULT_ADDRESS);
+        pd.endpoints();
+        DataDirectory.checkUsable(dataDir);
+    }
 
     @Override
     protected ExitCode serve(CliEnvironment environment) {

@@ -1,6 +1,9 @@
 package io.flaredb.cli.dev;
 
+import io.flaredb.cli.config.ConfigKey;
+import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.daemon.ParentProcessMonitor;
+import io.flaredb.cli.node.NodeCommand;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.Table;
@@ -18,6 +21,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.stream.Collectors;
+import picocli.CommandLine;
 
 /**
  * The processes of {@code flaredb dev --nodes N}: one for each node. Each uses the JVM, class path
@@ -49,6 +53,10 @@ final class DevCluster implements AutoCloseable {
         ProcessBuilder builder = new ProcessBuilder(command);
         // The JVM flags on the command line already include these.
         builder.environment().keySet().removeAll(List.of("JDK_JAVA_OPTIONS", "JAVA_TOOL_OPTIONS"));
+        // The arguments include the settings that apply to the node.
+        builder.environment().remove(Configuration.VARIABLE);
+        ConfigKey.of(new CommandLine(NodeCommand.class).getCommandSpec())
+                .forEach(key -> builder.environment().remove(key.variable()));
         try {
             nodes.add(
                     new ChildProcess(

@@ -84,16 +84,28 @@ public final class DevCommand extends DaemonCommand {
     @Mixin private StoreDownTimeOption storeDownTime;
 
     @Override
+    protected void checkOptions() {
+        DevDirectory directory = new DevDirectory(dataDir);
+        if (nodes == 1) {
+            addressOptions.address(ServerCommand.DEFAULT_ADDRESS);
+            directory.checkSingleProcessLayout();
+        } else {
+            nodeAddresses();
+            directory.checkMultiProcessLayout(nodes);
+        }
+    }
+
+    @Override
     protected ExitCode serve(CliEnvironment environment) {
         DevDirectory directory = new DevDirectory(dataDir);
         if (nodes == 1) {
             ServerAddress address = addressOptions.address(ServerCommand.DEFAULT_ADDRESS);
-            directory.checkSingleProcessLayout();
+
             Daemon daemon = new Daemon();
             return daemon.run(environment, () -> startInThisProcess(address, directory, daemon));
         }
         List<ServerAddress> addresses = nodeAddresses();
-        directory.checkMultiProcessLayout(nodes);
+
         Daemon daemon = new Daemon();
         return daemon.run(
                 environment, () -> startProcesses(environment, addresses, directory, daemon));
@@ -219,6 +231,7 @@ public final class DevCommand extends DaemonCommand {
                         .collect(Collectors.joining(",", "--join=", "")));
         arguments.add("--replace"); // lets a user try the loss of a disk by deleting a directory
         arguments.addAll(storageFlags.arguments());
+        arguments.addAll(storeDownTime.arguments());
 
         arguments.addAll(replication.arguments());
         return arguments;

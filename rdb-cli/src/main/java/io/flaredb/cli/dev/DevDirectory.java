@@ -87,8 +87,8 @@ record DevDirectory(Path path) {
                     "was created by --nodes of an earlier release; start its subdirectories with 'flaredb pd' and 'flaredb server'");
         }
         boolean hasLayout = Files.exists(pd()) || Files.exists(onlyStore()) || nodes() > 0;
-        if (!hasLayout && Files.isDirectory(path)) {
-            DataDirectory.rejectForeignFiles(path);
+        if (!hasLayout) {
+            DataDirectory.checkUsable(path);
         }
     }
 

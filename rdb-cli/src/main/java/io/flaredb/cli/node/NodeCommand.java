@@ -1,6 +1,7 @@
 package io.flaredb.cli.node;
 
 import io.flaredb.cli.command.PdOption;
+import io.flaredb.cli.config.RequiredSetting;
 import io.flaredb.cli.daemon.AddressOptions;
 import io.flaredb.cli.daemon.Daemon;
 import io.flaredb.cli.daemon.DaemonCommand;
@@ -34,21 +35,21 @@ public final class NodeCommand extends DaemonCommand {
     private static final InitialRegions FALLBACK_REGIONS =
             new InitialRegions(InitCommand.DEFAULT_REPLICAS, List.of());
 
+    @RequiredSetting
     @Option(
             names = "--data-dir",
-            required = true,
             paramLabel = "DIR",
-            description = "Data directory; created if it does not exist.")
+            description = "Data directory; created if it does not exist. Required.")
     private Path dataDir;
 
     @Mixin private AddressOptions addressOptions;
 
+    @RequiredSetting
     @Option(
             names = "--join",
-            required = true,
             paramLabel = "HOST:PORT,...",
             description =
-                    "Advertised addresses of the cluster's initial nodes, separated by commas. Use the same list on all nodes.")
+                    "Advertised addresses of the cluster's initial nodes, separated by commas. Use the same list on all nodes. Required.")
     private String join;
 
     @Mixin private LabelsOption labels;
@@ -63,6 +64,13 @@ public final class NodeCommand extends DaemonCommand {
     private boolean replace;
 
     @Mixin private DataLossOption dataLoss;
+
+    @Override
+    protected void checkOptions() {
+        addressOptions.address(PdOption.DEFAULT);
+        parseJoinList(join);
+        new NodeDirectory(dataDir).checkLayout();
+    }
 
     @Override
     protected ExitCode serve(CliEnvironment environment) {

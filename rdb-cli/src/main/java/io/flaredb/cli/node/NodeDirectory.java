@@ -22,8 +22,8 @@ record NodeDirectory(Path path) {
             throw unusable(
                     "belongs to a standalone PD or store; start it with 'flaredb pd' or 'flaredb server', or move it to the subdirectory pd or store of a new directory");
         }
-        if (Files.isDirectory(path) && !Files.exists(pd()) && !Files.exists(store())) {
-            DataDirectory.rejectForeignFiles(path);
+        if (!Files.exists(pd()) && !Files.exists(store())) {
+            DataDirectory.checkUsable(path);
         }
     }
 

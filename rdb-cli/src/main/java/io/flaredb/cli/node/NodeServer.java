@@ -103,7 +103,7 @@ final class NodeServer implements AutoCloseable {
             StoreOptions storeOptions,
             PdOptions pdOptions,
             Consumer<Throwable> onFatal) {
-        directory.checkLayout();
+
         NodeServer node =
                 new NodeServer(directory, address, join, storeOptions, pdOptions, onFatal);
         try {

@@ -118,6 +118,27 @@ public final class DataDirectory implements AutoCloseable {
         }
     }
 
+    /**
+     * Checks, without changing anything, that the path is a data directory or can become one.
+     *
+     * @throws DataDirectoryUnusableException if it is a file or contains unrelated files
+     */
+    public static void checkUsable(Path directory) {
+        if (!Files.exists(directory) || isDataDirectory(directory)) {
+            return;
+        }
+        if (!Files.isDirectory(directory)) {
+            throw notADirectory(directory, null);
+        }
+        rejectForeignFiles(directory);
+    }
+
+    private static DataDirectoryUnusableException notADirectory(
+            Path path, @Nullable Throwable cause) {
+        return new DataDirectoryUnusableException(
+                "data directory " + path + " is not a directory", cause);
+    }
+
     /** Returns whether a storage engine has ever locked the directory. */
     public static boolean isDataDirectory(Path directory) {
         return Files.exists(directory.resolve(MARKER));
@@ -128,7 +149,7 @@ public final class DataDirectory implements AutoCloseable {
      *
      * @throws DataDirectoryUnusableException if it contains such a file or cannot be read
      */
-    public static void rejectForeignFiles(Path directory) {
+    private static void rejectForeignFiles(Path directory) {
         for (Path file : list(directory, "*")) {
             String name = file.getFileName().toString();
             if (!EXPECTED_FILES.contains(name)) {
@@ -302,8 +323,7 @@ public final class DataDirectory implements AutoCloseable {
             rejectSupplementaryCharacters(path); // a symbolic link may have added some
             return path;
         } catch (FileAlreadyExistsException | NotDirectoryException e) {
-            throw new DataDirectoryUnusableException(
-                    "data directory " + directory + " is not a directory", e);
+            throw notADirectory(directory, e);
         } catch (IOException e) {
             throw unusable(directory, e);
         }

@@ -1,0 +1,220 @@
+package io.flaredb.cli.config;
+
+import io.flaredb.cli.config.Setting.Layer;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.ParseResult;
+
+/**
+ * The effective settings of a server command: flags override environment variables, which override
+ * the configuration file.
+ */
+public final class Configuration {
+    /** The option that names the file. */
+    public static final String OPTION = "--config";
+
+    /** The variable that names the file if the option is not given. */
+    public static final String VARIABLE = "FLAREDB_CONFIG";
+
+    /** Maps each alternative name to its key. */
+    private static final Map<String, String> ALIASES = Map.of("pd", "endpoints");
+
+    private static final String BOTH_ADDRESSES = "addr";
+    private static final List<String> ADDRESSES = List.of("listen-addr", "advertise-addr");
+
+    private final CommandSpec command;
+
+    /** The keys by name, followed by their aliases. */
+    private final Map<String, ConfigKey> keys = new LinkedHashMap<>();
+
+    private final Map<String, Setting> given = new HashMap<>();
+
+    private Configuration(CommandSpec command) {
+        this.command = command;
+        ConfigKey.of(command).forEach(key -> keys.put(key.name(), key));
+        ALIASES.forEach((alias, name) -> keys.computeIfAbsent(alias, _ -> keys.get(name)));
+    }
+
+    /**
+     * Assigns the settings of the file and the environment to the options of a parsed command.
+     * Variables that are empty or match no key are ignored, because Kubernetes defines variables
+     * such as {@code FLAREDB_PORT} for a service named flaredb.
+     *
+     * @throws CommandException if the file or a variable is invalid
+     */
+    public static Configuration load(CommandSpec command, Map<String, String> variables) {
+        Configuration configuration = new Configuration(command);
+        Path file = command.findOption(OPTION).getValue();
+        String fileVariable = variables.getOrDefault(VARIABLE, "");
+        if (file == null && !fileVariable.isEmpty()) {
+            file = Path.of(fileVariable);
+        }
+        if (file != null) {
+            configuration.addFile(file);
+        }
+        configuration.addVariables(variables);
+        configuration.addFlags(command);
+        configuration.resolveAddresses();
+        configuration.assign();
+        return configuration;
+    }
+
+    /** Also validates the values that are overridden, so that the file is valid on its own. */
+    private void addFile(Path path) {
+        ConfigFile file = new ConfigFile(path, command.name(), keys);
+        for (Setting setting : file.read()) {
+            ConfigKey key = setting.key();
+            Object original = key.option().getValue();
+            try {
+                key.assign(setting.value());
+            } catch (IllegalArgumentException e) {
+                throw file.invalidValue(key, String.valueOf(e.getMessage()));
+            }
+            key.option().setValue(original);
+            given.put(key.name(), setting);
+        }
+    }
+
+    private void addVariables(Map<String, String> variables) {
+        // In reverse order, so that a key overrides its alias.
+        for (Map.Entry<String, ConfigKey> entry : List.copyOf(keys.entrySet()).reversed()) {
+            String variable = ConfigKey.variable(entry.getKey());
+            String value = variables.getOrDefault(variable, "");
+            if (!value.isEmpty()) {
+                ConfigKey key = entry.getValue();
+                given.put(key.name(), new Setting(key, value, Layer.ENVIRONMENT, variable));
+            }
+        }
+    }
+
+    /** Includes flags that precede the command's name, as in {@code flaredb --pd ADDR server}. */
+    private void addFlags(CommandSpec level) {
+        if (level.parent() != null) {
+            addFlags(level.parent());
+        }
+        ParseResult parsed = level.commandLine().getParseResult();
+        for (OptionSpec option : parsed.matchedOptions()) {
+            ConfigKey key = keys.get(option.longestName().substring("--".length()));
+            if (key != null) {
+                String value =
+                        key.isBoolean()
+                                ? String.valueOf(option.<Boolean>getValue())
+                                : String.join(",", option.originalStringValues());
+                given.put(key.name(), new Setting(key, value, Layer.FLAG, option.longestName()));
+            }
+        }
+    }
+
+    /**
+     * Treats {@code addr} as both of the other addresses if they come from different layers. The
+     * command rejects a combination within one layer.
+     */
+    private void resolveAddresses() {
+        Setting both = given.get(BOTH_ADDRESSES);
+        if (both == null) {
+            return;
+        }
+        ADDRESSES.forEach(name ->
+                given.computeIfPresent(
+                        name, (_, one) -> one.layer().compareTo(both.layer()) < 0 ? null : one));
+        List<Setting> others = ADDRESSES.stream().map(given::get).filter(Objects::nonNull).toList();
+        if (others.isEmpty() || others.stream().anyMatch(one -> one.layer() == both.layer())) {
+            return;
+        }
+        given.remove(BOTH_ADDRESSES);
+        for (String name : ADDRESSES) {
+            ConfigKey key = Objects.requireNonNull(keys.get(name));
+            given.putIfAbsent(name, new Setting(key, both.value(), both.layer(), both.source()));
+        }
+    }
+
+    private void assign() {
+        for (Setting setting : inheritedSettings()) {
+            try {
+                setting.key().assign(setting.value());
+            } catch (IllegalArgumentException e) {
+                throw new CommandException(
+                        ExitCode.USAGE,
+                        "invalid value for " + setting.source() + ": " + e.getMessage());
+            }
+        }
+    }
+
+    /** Returns the effective settings that come from the file or the environment. */
+    private List<Setting> inheritedSettings() {
+        return settings().stream()
+                .filter(each -> each.layer() == Layer.FILE || each.layer() == Layer.ENVIRONMENT)
+                .toList();
+    }
+
+    /** Returns the keys of the command. */
+    public List<ConfigKey> keys() {
+        return ConfigKey.of(command);
+    }
+
+    /** Returns the effective setting, or null if the key is not set and has no constant default. */
+    public @Nullable Setting setting(ConfigKey key) {
+        Setting setting = given.get(key.name());
+        if (setting != null) {
+            return setting;
+        }
+        String value = key.defaultValue();
+        return value == null ? null : new Setting(key, value, Layer.DEFAULT, "default");
+    }
+
+    /** Returns the effective settings, including constant defaults. */
+    public List<Setting> settings() {
+        List<Setting> settings = new ArrayList<>();
+        for (ConfigKey key : keys()) {
+            Setting setting = setting(key);
+            if (setting != null) {
+                settings.add(setting);
+            }
+        }
+        return settings;
+    }
+
+    /**
+     * Checks that every {@link RequiredSetting} is set.
+     *
+     * @throws ParameterException if one is not
+     */
+    public void checkRequired() {
+        for (ConfigKey key : keys()) {
+            if (key.isRequired() && !given.containsKey(key.name())) {
+                throw new ParameterException(
+                        command.commandLine(),
+                        "missing required option: '%s=%s'; give the flag, set %s, or add %s to the configuration file"
+                                .formatted(
+                                        key.flag(),
+                                        key.option().paramLabel(),
+                                        key.variable(),
+                                        key.name()));
+            }
+        }
+    }
+
+    /** Extends an error message that names flags with the files and variables that set them. */
+    public String explain(String message) {
+        StringBuilder explained = new StringBuilder(message);
+        for (Setting setting : inheritedSettings()) {
+            ConfigKey key = setting.key();
+            if (Pattern.compile(key.flag() + "(?![\\w-])").matcher(message).find()) {
+                explained.append("; " + key.name() + " is set in " + setting.source());
+            }
+        }
+        return explained.toString();
+    }
+}
