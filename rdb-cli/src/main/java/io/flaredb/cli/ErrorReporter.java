@@ -6,6 +6,7 @@ import io.flaredb.cli.output.Diagnostics;
 import io.flaredb.cli.output.Encoding;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.JsonFormat;
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
@@ -97,6 +98,7 @@ final class ErrorReporter {
         return switch (failure) { // no default: each new exception type needs an exit code
             case InvalidRequestException e -> ExitCode.USAGE;
             case RequestRejectedException e -> ExitCode.FAILED;
+            case AccessDeniedException e -> ExitCode.ACCESS_DENIED;
             case CorruptionException e -> ExitCode.FAILED;
             case UnavailableException e -> ExitCode.UNAVAILABLE;
             case OutcomeUnknownException e -> ExitCode.OUTCOME_UNKNOWN;

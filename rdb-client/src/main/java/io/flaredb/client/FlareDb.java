@@ -34,7 +34,8 @@ public interface FlareDb extends AutoCloseable {
      * @param endpoints the "host:port" addresses of up to 64 nodes or placement drivers, separated
      *     by commas. One reachable endpoint is enough: the client learns the members of the
      *     placement driver from it, and follows their leader.
-     * @throws InvalidRequestException if an address is malformed
+     * @throws InvalidRequestException if an address is malformed, if the token cannot be read, or
+     *     if there is a token but no TLS
      */
     static FlareDb connect(String endpoints, FlareDbOptions options) {
         Objects.requireNonNull(options, "options");

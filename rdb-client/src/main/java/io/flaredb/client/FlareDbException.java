@@ -11,6 +11,7 @@ import org.jspecify.annotations.Nullable;
  * <tr><th>Exception</th><th>Took effect?</th><th>Retry?</th></tr>
  * <tr><td>{@link InvalidRequestException}</td><td>no</td><td>no</td></tr>
  * <tr><td>{@link RequestRejectedException}</td><td>no</td><td>after fixing the cause</td></tr>
+ * <tr><td>{@link AccessDeniedException}</td><td>no</td><td>after fixing the credentials</td></tr>
  * <tr><td>{@link UnavailableException}</td><td>no</td>
  *     <td>yes, unless the thread was interrupted</td></tr>
  * <tr><td>{@link OutcomeUnknownException}</td><td>possibly, now or later</td>
@@ -23,6 +24,7 @@ import org.jspecify.annotations.Nullable;
 public abstract sealed class FlareDbException extends RuntimeException
         permits InvalidRequestException,
                 RequestRejectedException,
+                AccessDeniedException,
                 UnavailableException,
                 OutcomeUnknownException,
                 CorruptionException {

@@ -3,11 +3,14 @@ package io.flaredb.client;
 import io.flaredb.client.concurrent.Futures;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ForkJoinPool;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The settings of a {@link FlareDb}. Start from {@link #defaults()} and override what you need:
@@ -29,9 +32,15 @@ import java.util.concurrent.ForkJoinPool;
  *     neither the function nor a dependent stage may block, because that thread delivers responses.
  * @param credentials secure the connections to the placement driver and the stores; plaintext by
  *     default. An embedded store ignores them.
+ * @param token supplies the token that authenticates the client, or null if there is none; see
+ *     {@link #withToken(Supplier)}. An embedded store ignores it.
  */
 public record FlareDbOptions(
-        Duration timeout, int maxInFlight, Executor executor, ChannelCredentials credentials) {
+        Duration timeout,
+        int maxInFlight,
+        Executor executor,
+        ChannelCredentials credentials,
+        @Nullable Supplier<String> token) {
     private static final Duration MIN_TIMEOUT = Duration.ofMillis(1);
     private static final Duration MAX_TIMEOUT = Duration.ofDays(1);
     private static final int MAX_MAX_IN_FLIGHT = 1 << 20;
@@ -45,6 +54,7 @@ public record FlareDbOptions(
     public FlareDbOptions {
         Objects.requireNonNull(executor, "executor");
         Objects.requireNonNull(credentials, "credentials");
+        token = token == null ? null : TokenSupplier.of(token);
         if (timeout.compareTo(MIN_TIMEOUT) < 0 || timeout.compareTo(MAX_TIMEOUT) > 0) {
             throw new InvalidRequestException(
                     "timeout is " + timeout + "; it must be between 1 ms and 1 day");
@@ -60,22 +70,59 @@ public record FlareDbOptions(
 
     /** Returns the default settings. */
     public static FlareDbOptions defaults() {
-        return new FlareDbOptions(Duration.ofSeconds(5), 1 << 16, Futures.commonPool(), PLAINTEXT);
+        return new FlareDbOptions(
+                Duration.ofSeconds(5), 1 << 16, Futures.commonPool(), PLAINTEXT, null);
     }
 
     public FlareDbOptions withTimeout(Duration timeout) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials);
+        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token);
     }
 
     public FlareDbOptions withMaxInFlight(int maxInFlight) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials);
+        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token);
     }
 
     public FlareDbOptions withExecutor(Executor executor) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials);
+        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token);
     }
 
     public FlareDbOptions withCredentials(ChannelCredentials credentials) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials);
+        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token);
+    }
+
+    /**
+     * Authenticates with a fixed token. A token takes precedence over a client certificate. It
+     * requires TLS: {@link FlareDb#connect} rejects a token with plaintext credentials.
+     *
+     * @throws InvalidRequestException if the token is empty or malformed
+     */
+    public FlareDbOptions withToken(String token) {
+        String validated = TokenSupplier.of(() -> token).get();
+        return withToken(() -> validated);
+    }
+
+    /**
+     * Like {@link #withToken(String)}, for a token that is rotated. {@link FlareDb#connect} calls
+     * the supplier first, and fails if the supplier does. The client then calls it once per second
+     * and after a denial, and keeps the previous token if it throws. A request that was denied for
+     * a previous token is retried, so the previous token may be revoked as soon as the supplier
+     * returns the new one.
+     *
+     * <p>All tokens must belong to the same user, because writes are deduplicated per user.
+     *
+     * @param token returns the same value until the token is rotated. It runs on the client's
+     *     threads and must not block.
+     */
+    public FlareDbOptions withToken(Supplier<String> token) {
+        Objects.requireNonNull(token, "token");
+        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token);
+    }
+
+    /**
+     * Like {@link #withToken(Supplier)}, for a token in a local file. Surrounding white space is
+     * ignored. The client keeps the previous token while the file is missing or empty.
+     */
+    public FlareDbOptions withTokenFile(Path file) {
+        return withToken(TokenSupplier.ofFile(file));
     }
 }

@@ -17,7 +17,8 @@ import org.jspecify.annotations.Nullable;
  *   <li>the timeout expires, the client is closed or the calling thread is interrupted before a
  *       response arrives;
  *   <li>the region's deduplication record for the request has expired;
- *   <li>a store permanently rejects a retry, for example because its disk has become full; or
+ *   <li>a store permanently rejects a retry, for example because its disk has become full or the
+ *       token has been revoked; or
  *   <li>a batch put or range delete that spans several regions succeeded in only some of them.
  * </ul>
  *

@@ -21,7 +21,8 @@ class FlareDbOptionsTest {
                                 Duration.ofSeconds(5),
                                 65_536,
                                 ForkJoinPool.commonPool(),
-                                defaults.credentials()));
+                                defaults.credentials(),
+                                null));
     }
 
     @Test
@@ -32,7 +33,8 @@ class FlareDbOptionsTest {
                                 Duration.ofSeconds(1),
                                 65_536,
                                 ForkJoinPool.commonPool(),
-                                defaults.credentials()));
+                                defaults.credentials(),
+                                null));
         assertThat(defaults.withMaxInFlight(3).maxInFlight()).isEqualTo(3);
         assertThat(defaults.withExecutor(Runnable::run).timeout()).isEqualTo(defaults.timeout());
     }

@@ -1,5 +1,6 @@
 package io.flaredb.embedded;
 
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
@@ -56,7 +57,10 @@ final class EmbeddedErrorMapper {
         Throwable cause = failure.cause();
         return switch (failure.code()) {
             case INVALID_ARGUMENT -> new InvalidRequestException(message, cause);
-            case PERMISSION_DENIED, FAILED_PRECONDITION, RESOURCE_EXHAUSTED, ABORTED ->
+            case PERMISSION_DENIED ->
+                    new AccessDeniedException(
+                            AccessDeniedException.Reason.PERMISSION_DENIED, message, cause);
+            case FAILED_PRECONDITION, RESOURCE_EXHAUSTED, ABORTED ->
                     new RequestRejectedException(message, cause);
             case DATA_LOSS -> new CorruptionException(message, cause);
             case UNAVAILABLE, CANCELLED, UNKNOWN -> new RetryableException(message, 0, cause);

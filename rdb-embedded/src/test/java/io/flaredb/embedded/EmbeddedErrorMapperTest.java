@@ -3,6 +3,7 @@ package io.flaredb.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
@@ -92,7 +93,7 @@ class EmbeddedErrorMapperTest {
                 new RequestFailure(RequestFailure.Code.PERMISSION_DENIED, "denied", null);
 
         assertThat(EmbeddedErrorMapper.ofWrite(denied))
-                .isInstanceOf(RequestRejectedException.class)
+                .isInstanceOf(AccessDeniedException.class)
                 .hasMessage("denied");
     }
 

@@ -21,6 +21,8 @@ public enum ExitCode {
     UNAVAILABLE(5, "unavailable"),
     /** A write was sent but no response arrived. It may or may not have been applied. */
     OUTCOME_UNKNOWN(6, "outcome_unknown"),
+    /** Authentication, authorization or the TLS handshake failed. Nothing was changed. */
+    ACCESS_DENIED(7, "access_denied"),
     /** Stdout was closed. Shells report the same status for a process that SIGPIPE terminates. */
     BROKEN_PIPE(141, "broken_pipe");
 

@@ -20,6 +20,7 @@ import io.flaredb.client.remote.RemoteBackend;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.transport.ClientIdentity;
 import io.flaredb.client.tso.Tso;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
@@ -39,7 +40,11 @@ public final class DefaultFlareDb implements FlareDb {
     public static FlareDb connect(String endpoints, FlareDbOptions options) {
         return open(
                 "flaredb-client-timer",
-                timer -> new RemoteBackend(endpoints, options.credentials(), timer),
+                timer ->
+                        new RemoteBackend(
+                                endpoints,
+                                new ClientIdentity(options.credentials(), options.token()),
+                                timer),
                 options);
     }
 

@@ -1,5 +1,6 @@
 package io.flaredb.client.operation;
 
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.ClusterHealth;
 import io.flaredb.client.admin.RegionInfo;
@@ -116,11 +117,19 @@ final class HealthCheck {
             if (error == null) {
                 return "";
             }
-            if (Futures.unwrap(error) instanceof FlareDbException failure) {
+            if (Futures.unwrap(error) instanceof FlareDbException failure && !isDenial(failure)) {
                 return String.valueOf(failure.getMessage());
             }
             throw new CompletionException(Futures.unwrap(error));
         });
+    }
+
+    /**
+     * A denial says nothing about the cluster's health, but a store with a bad certificate does.
+     */
+    private static boolean isDenial(FlareDbException failure) {
+        return failure instanceof AccessDeniedException denied
+                && denied.reason() != AccessDeniedException.Reason.TLS_HANDSHAKE;
     }
 
     private ClusterHealth summarize(

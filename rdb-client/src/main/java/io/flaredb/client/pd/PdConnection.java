@@ -10,6 +10,7 @@ import io.flaredb.client.retry.RetryableException;
 import io.flaredb.client.transport.Addresses;
 import io.flaredb.client.transport.CallFailedException;
 import io.flaredb.client.transport.ChannelPool;
+import io.flaredb.client.transport.ClientIdentity;
 import io.flaredb.client.transport.ErrorClassifier;
 import io.flaredb.client.transport.UnaryCall;
 import io.flaredb.proto.connect.PdLocator;
@@ -62,6 +63,10 @@ final class PdConnection implements PdLocator.Transport {
 
     Channel channel(String address) {
         return PdRedirect.withoutForwarding(channels.channel(Addresses.parse(address)));
+    }
+
+    ClientIdentity.Snapshot identity() {
+        return channels.identity();
     }
 
     /** Returns the error message for a request whose deadline passed while it waited. */

@@ -2,6 +2,7 @@ package io.flaredb.client.pd;
 
 import com.google.common.net.HostAndPort;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
@@ -18,6 +19,7 @@ import io.flaredb.client.spi.ClusterInfoMapper;
 import io.flaredb.client.spi.KvMessageMapper;
 import io.flaredb.client.transport.CallFailedException;
 import io.flaredb.client.transport.ChannelPool;
+import io.flaredb.client.transport.ErrorClassifier;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.GetRegionRequest;
 import io.flaredb.proto.pd.GetRegionResponse;
@@ -175,14 +177,17 @@ public final class PlacementClient {
                                                 && foundLeader.get()
                                                 && Futures.unwrap(error).getCause()
                                                         instanceof CallFailedException failed
-                                                && failed.maybeSent()) {
+                                                && failed.maybeSent()
+                                                && !ErrorClassifier.isDenial(failed.status())) {
                                             maybeApplied.set(true);
                                         }
                                     });
                         })
                 .exceptionally(error -> {
                     Throwable cause = Futures.unwrap(error);
-                    throw cause instanceof UnavailableException && maybeApplied.get()
+                    throw (cause instanceof UnavailableException
+                                            || cause instanceof AccessDeniedException)
+                                    && maybeApplied.get()
                             ? new OutcomeUnknownException(
                                     unknownOutcome + ": " + cause.getMessage(), cause)
                             : new CompletionException(cause);

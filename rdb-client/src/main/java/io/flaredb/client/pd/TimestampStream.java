@@ -11,6 +11,7 @@ import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
 import io.flaredb.client.transport.CallFailedException;
+import io.flaredb.client.transport.ClientIdentity;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.client.tso.Tso;
 import io.flaredb.proto.connect.PdGeneration;
@@ -77,6 +78,9 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
     private Backoff backoff = RetryLoop.newBackoff();
 
     @GuardedBy("this")
+    private ClientIdentity.@Nullable Snapshot streamIdentity;
+
+    @GuardedBy("this")
     private boolean backingOff; // until the timer fires after a failure
 
     @GuardedBy("this")
@@ -134,11 +138,17 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
 
     private void sendWaiting() {
         TimestampCall call;
+        TimestampCall outdated = null;
         int count = 0;
         long openTimeoutNanos = 0;
         synchronized (this) {
             if (!canSend() || waiting.isEmpty()) {
                 return;
+            }
+            if (streamIdentity != connection.identity()) { // the token or certificate has changed
+                streamIdentity = connection.identity();
+                outdated = stream;
+                stream = null;
             }
             call = stream;
             if (call == null) {
@@ -153,6 +163,9 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
                     count += caller.count();
                 }
             }
+        }
+        if (outdated != null) {
+            outdated.cancel();
         }
         if (call == null) {
             open(Deadline.after(Duration.ofNanos(openTimeoutNanos)));

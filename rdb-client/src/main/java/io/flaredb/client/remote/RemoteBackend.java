@@ -23,9 +23,9 @@ import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.spi.SchedulingBackend;
 import io.flaredb.client.transport.Addresses;
 import io.flaredb.client.transport.ChannelPool;
+import io.flaredb.client.transport.ClientIdentity;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.proto.kv.RequestId;
-import io.grpc.ChannelCredentials;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -57,10 +57,10 @@ public final class RemoteBackend implements Backend {
      * @param timer must remain open until this backend is closed
      * @throws InvalidRequestException if an address is malformed
      */
-    public RemoteBackend(String endpoints, ChannelCredentials credentials, Timer timer) {
+    public RemoteBackend(String endpoints, ClientIdentity identity, Timer timer) {
         // Parse before creating anything that must be closed.
         List<HostAndPort> addresses = Addresses.parseList(endpoints);
-        this.channels = new ChannelPool(credentials);
+        this.channels = new ChannelPool(identity);
         this.pdChannels = new ChannelPool(channels);
         this.retry = new RetryLoop(timer);
         this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
@@ -75,6 +75,7 @@ public final class RemoteBackend implements Backend {
         this.recovery = new RecoveryClient(placement, retry);
         this.storeAdmin = new StoreAdmin(placement, channels, retry);
         this.timestamps = new TimestampStream(placement, timer);
+        identity.poll(timer);
     }
 
     @Override

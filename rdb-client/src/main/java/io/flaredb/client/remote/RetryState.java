@@ -109,7 +109,8 @@ final class RetryState {
     }
 
     /**
-     * Records that a superseded attempt later received a region error, and therefore had no effect.
+     * Records that a superseded attempt later received a region error or a denial, and therefore
+     * had no effect.
      */
     synchronized void recordLateRejection() {
         unresolvedAttempts--;

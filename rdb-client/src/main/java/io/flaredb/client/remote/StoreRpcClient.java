@@ -213,7 +213,9 @@ final class StoreRpcClient {
                 }
             }
             if (!isCurrent) {
-                if (rejection != null) {
+                if (rejection != null
+                        || (error instanceof CallFailedException failed
+                                && ErrorClassifier.isDenial(failed.status()))) {
                     state.recordLateRejection();
                 }
                 throw RetryLoop.SUPERSEDED;
@@ -287,6 +289,9 @@ final class StoreRpcClient {
             RetryState state) {
         if (failed.status().getCode() == Status.Code.UNIMPLEMENTED) {
             return onRegionMissing(route, "is another kind of server or an older version", state);
+        }
+        if (ErrorClassifier.isDenial(failed.status())) { // the store is healthy
+            return ErrorClassifier.ofRead(route.store(), failed);
         }
         if (failed.status() == UnaryCall.PUSHBACK) { // backpressure from a healthy store
             return new RetryableException(

@@ -3,6 +3,7 @@ package io.flaredb.client.routing;
 import com.google.common.net.HostAndPort;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.pd.PlacementClient;
@@ -218,9 +219,11 @@ public final class RegionLocator {
 
     private void onLookupComplete(@Nullable Route found, @Nullable Throwable error) {
         Throwable cause = error == null ? null : Futures.unwrap(error);
+        // A denial is not kept, because it ends when the token is replaced.
         lookupFailure =
                 cause instanceof RuntimeException permanent
                                 && !(cause instanceof RetryableException)
+                                && !(cause instanceof AccessDeniedException)
                         ? permanent
                         : null;
     }

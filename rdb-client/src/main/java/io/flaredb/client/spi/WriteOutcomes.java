@@ -1,5 +1,6 @@
 package io.flaredb.client.spi;
 
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
@@ -59,6 +60,7 @@ public final class WriteOutcomes {
         }
         if (failure instanceof InvalidRequestException
                 || failure instanceof RequestRejectedException
+                || failure instanceof AccessDeniedException
                 || failure instanceof UnavailableException
                 || failure instanceof RetryableException) {
             return CompletableFuture.completedFuture(new WriteOutcome.NotApplied());

@@ -63,6 +63,11 @@ public final class CallFailedException extends RuntimeException {
         return maybeSent;
     }
 
+    /** Returns whether the call was denied for a token or certificate that is now replaced. */
+    public boolean isIdentityOutdated() {
+        return status == IdentityInterceptor.OUTDATED;
+    }
+
     /** Describes the failure as a phrase that follows the server's name. */
     public String describe() {
         if (explanation != null) {
@@ -83,7 +88,7 @@ public final class CallFailedException extends RuntimeException {
 
     /** Returns this failure with the reason why the request was not sent, if it was not. */
     CallFailedException explainedBy(ConnectProgress progress) {
-        if (maybeSent || isBackpressure() || redirect != null) {
+        if (maybeSent || isBackpressure() || redirect != null || ErrorClassifier.isDenial(status)) {
             return this;
         }
         boolean timedOut =

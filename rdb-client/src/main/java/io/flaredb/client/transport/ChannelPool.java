@@ -14,8 +14,10 @@ import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import java.time.Duration;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -46,12 +48,16 @@ public final class ChannelPool implements AutoCloseable {
      */
     private static final Duration IDLE_TIMEOUT = Duration.ofMinutes(10);
 
+    /** How long a connection with a replaced identity stays open for the requests in its queues. */
+    private static final Duration DRAIN_TIME = Duration.ofSeconds(5);
+
     private static final int LOOPS = Math.min(4, Runtime.getRuntime().availableProcessors());
 
     private final EventLoopGroup loops;
     private final boolean ownsLoops;
     private final ConcurrentMap<HostAndPort, Connection> connections = new ConcurrentHashMap<>();
-    private final ChannelCredentials credentials;
+    private final Set<Connection> draining = ConcurrentHashMap.newKeySet();
+    private final ClientIdentity identity;
     private final Duration idleTimeout;
     private volatile boolean closed;
 
@@ -60,7 +66,12 @@ public final class ChannelPool implements AutoCloseable {
             RequestBatcher batcher,
             LargeRequestLimiter limiter,
             ChannelActivityInterceptor activity,
-            ConnectProgress progress) {
+            ConnectProgress progress,
+            IdentityInterceptor identity) {
+        boolean isUsable() {
+            return !activity.isBroken() && identity.isCurrent();
+        }
+
         /** Shuts down gracefully; in-flight calls continue. */
         void retire() {
             batcher.retire();
@@ -68,14 +79,19 @@ public final class ChannelPool implements AutoCloseable {
         }
     }
 
+    /** Creates a pool for a client that has no token. */
     public ChannelPool(ChannelCredentials credentials) {
-        this(credentials, IDLE_TIMEOUT);
+        this(new ClientIdentity(credentials, null));
+    }
+
+    public ChannelPool(ClientIdentity identity) {
+        this(identity, IDLE_TIMEOUT);
     }
 
     /** Creates a pool with a custom idle timeout, for tests. */
     @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
-    ChannelPool(ChannelCredentials credentials, Duration idleTimeout) {
-        this.credentials = credentials;
+    ChannelPool(ClientIdentity identity, Duration idleTimeout) {
+        this.identity = identity;
         this.idleTimeout = idleTimeout;
         this.loops =
                 new NioEventLoopGroup(LOOPS, new DefaultThreadFactory("flaredb-client-io", true));
@@ -87,7 +103,7 @@ public final class ChannelPool implements AutoCloseable {
      * before that pool.
      */
     public ChannelPool(ChannelPool owner) {
-        this.credentials = owner.credentials;
+        this.identity = owner.identity;
         this.idleTimeout = owner.idleTimeout;
         this.loops = owner.loops;
         this.ownsLoops = false;
@@ -96,6 +112,11 @@ public final class ChannelPool implements AutoCloseable {
     /** Returns the channel to a server. It connects on first use. */
     public ManagedChannel channel(HostAndPort address) {
         return connection(address).channel();
+    }
+
+    /** Returns the client's token and certificate. A stream must be reopened when they change. */
+    public ClientIdentity.Snapshot identity() {
+        return identity.current();
     }
 
     /** Returns the batcher for small requests to a store. */
@@ -110,7 +131,7 @@ public final class ChannelPool implements AutoCloseable {
 
     private Connection connection(HostAndPort address) {
         Connection connection = connections.get(address);
-        if (connection == null || connection.activity().isBroken()) {
+        if (connection == null || !connection.isUsable()) {
             connections.forEach(this::retireIfIdle);
             connection = connections.compute(address, this::openOrReplace);
         }
@@ -131,11 +152,32 @@ public final class ChannelPool implements AutoCloseable {
         if (existing == null) {
             return open(address);
         }
-        if (!existing.activity().isBroken()) {
+        if (existing.isUsable()) {
             return existing; // another thread has replaced it
         }
-        existing.retire();
+        if (existing.activity().isBroken()) {
+            existing.retire();
+        } else {
+            retireAfterDraining(existing);
+        }
         return open(address);
+    }
+
+    /** An immediate shutdown would fail the queued requests as if the server were unavailable. */
+    @SuppressWarnings("FutureReturnValueIgnored") // close() shuts down the draining connections
+    private void retireAfterDraining(Connection connection) {
+        draining.add(connection);
+        try {
+            loops.schedule(
+                    () -> {
+                        connection.retire();
+                        draining.remove(connection);
+                    },
+                    DRAIN_TIME.toNanos(),
+                    TimeUnit.NANOSECONDS);
+        } catch (RejectedExecutionException poolClosed) {
+            connection.retire();
+        }
     }
 
     private Connection open(HostAndPort address) {
@@ -144,16 +186,22 @@ public final class ChannelPool implements AutoCloseable {
         HostResolver resolver =
                 new HostResolver(address.getHost(), address.getPort(), new CacheBypassingLookup());
         ConnectProgress progress = new ConnectProgress(resolver);
+        IdentityInterceptor authentication = new IdentityInterceptor(identity);
         ManagedChannel channel =
                 resolver.install(builder(address, loop, progress, activity))
-                        .intercept(activity)
+                        .intercept(authentication, activity)
                         .build();
         return new Connection(
                 channel,
-                new RequestBatcher(loop, channel, () -> activity.nanosSinceProgress(false)),
+                new RequestBatcher(
+                        loop,
+                        channel,
+                        () -> activity.nanosSinceProgress(false),
+                        authentication::checkDenial),
                 new LargeRequestLimiter(),
                 activity,
-                progress);
+                progress,
+                authentication);
     }
 
     private NettyChannelBuilder builder(
@@ -161,7 +209,7 @@ public final class ChannelPool implements AutoCloseable {
             EventLoop loop,
             ConnectProgress progress,
             ChannelActivityInterceptor activity) {
-        return NettyChannelBuilder.forTarget(Addresses.target(address), credentials)
+        return NettyChannelBuilder.forTarget(Addresses.target(address), identity.credentials())
                 .eventLoopGroup(loop)
                 .channelFactory(() -> {
                     Channel socket = progress.newSocket();
@@ -248,6 +296,7 @@ public final class ChannelPool implements AutoCloseable {
     public void close() {
         closed = true;
         connections.values().forEach(connection -> connection.channel().shutdownNow());
+        draining.forEach(connection -> connection.channel().shutdownNow());
         Deadline deadline = Deadline.after(CLOSE_TIMEOUT);
         try {
             for (Connection connection : connections.values()) {

@@ -1,10 +1,13 @@
 package io.flaredb.client.transport;
 
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.AccessDeniedException.Reason;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.retry.RetryableException;
+import io.grpc.Status;
 
 /**
  * Decides whether a failed gRPC call may be retried, and otherwise converts it into an API
@@ -23,7 +26,13 @@ public final class ErrorClassifier {
         return switch (failed.status().getCode()) {
             case INVALID_ARGUMENT, OUT_OF_RANGE, NOT_FOUND ->
                     new InvalidRequestException(description(peer, failed), failed);
-            case FAILED_PRECONDITION, ALREADY_EXISTS, PERMISSION_DENIED, UNAUTHENTICATED ->
+            case PERMISSION_DENIED -> denied(Reason.PERMISSION_DENIED, peer, failed);
+            case UNAUTHENTICATED ->
+                    failed.isIdentityOutdated()
+                            ? RetryableException.withoutBackoff(
+                                    peer + " " + description(peer, failed))
+                            : denied(Reason.UNAUTHENTICATED, peer, failed);
+            case FAILED_PRECONDITION, ALREADY_EXISTS ->
                     new RequestRejectedException(
                             peer + " rejected the request: " + description(peer, failed), failed);
             case UNIMPLEMENTED ->
@@ -96,6 +105,18 @@ public final class ErrorClassifier {
                     DATA_LOSS ->
                     false;
         };
+    }
+
+    /** Returns whether a server denied a request. The request then had no effect. */
+    public static boolean isDenial(Status status) {
+        return status.getCode() == Status.Code.PERMISSION_DENIED
+                || status.getCode() == Status.Code.UNAUTHENTICATED;
+    }
+
+    private static AccessDeniedException denied(
+            Reason reason, String peer, CallFailedException failed) {
+        return new AccessDeniedException(
+                reason, peer + " denied access: " + description(peer, failed), failed);
     }
 
     private static String description(String peer, CallFailedException failed) {

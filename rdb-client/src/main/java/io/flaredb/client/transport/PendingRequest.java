@@ -94,15 +94,15 @@ final class PendingRequest<R> {
         return result;
     }
 
-    void onResponse(BatchResponse message) {
+    void onResponse(BatchResponse message, RequestStream.Owner owner) {
         R response = batching.unwrapResponse(message);
         if (response != null) {
             result.complete(response);
         } else if (message.getResponseCase() == ResponseCase.ERROR) {
-            fail(
+            Status status =
                     Status.fromCodeValue(message.getError().getCode())
-                            .withDescription(message.getError().getMessage()),
-                    true);
+                            .withDescription(message.getError().getMessage());
+            fail(owner.requestFailed(status), true);
         } else {
             fail(
                     Status.INTERNAL.withDescription("the response type does not match the request"),

@@ -18,6 +18,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongSupplier;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -55,6 +56,7 @@ public final class RequestBatcher implements RequestStream.Owner {
     private final EventLoop loop;
     private final Channel channel;
     private final LongSupplier nanosSinceProgress;
+    private final UnaryOperator<Status> checkDenial;
     private final Runnable drain = this::drain;
     private final AtomicLong ids = new AtomicLong();
 
@@ -75,8 +77,14 @@ public final class RequestBatcher implements RequestStream.Owner {
      *
      * @param nanosSinceProgress supplies the time since part of a large response arrived, which
      *     restarts the per-attempt timeouts of sent requests
+     * @param checkDenial see {@link IdentityInterceptor#checkDenial}
      */
-    RequestBatcher(EventLoop loop, Channel channel, LongSupplier nanosSinceProgress) {
+    RequestBatcher(
+            EventLoop loop,
+            Channel channel,
+            LongSupplier nanosSinceProgress,
+            UnaryOperator<Status> checkDenial) {
+        this.checkDenial = checkDenial;
         this.nanosSinceProgress = nanosSinceProgress;
         this.loop = loop;
         this.channel = channel;
@@ -206,6 +214,11 @@ public final class RequestBatcher implements RequestStream.Owner {
         if (stream == current) {
             sendWaiting();
         }
+    }
+
+    @Override
+    public Status requestFailed(Status status) {
+        return checkDenial.apply(status);
     }
 
     @Override

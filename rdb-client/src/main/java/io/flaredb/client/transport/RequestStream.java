@@ -52,6 +52,9 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
         /** The stream can accept requests. */
         void ready(RequestStream stream);
 
+        /** The store has responded to one request with an error. Returns the status to report. */
+        Status requestFailed(Status status);
+
         /**
          * The stream has closed.
          *
@@ -158,7 +161,7 @@ final class RequestStream extends ClientCall.Listener<BatchCommandsResponse> {
             for (BatchResponse element : response.getResponsesList()) {
                 PendingRequest<?> command = inFlight.remove(element.getId());
                 if (command != null) { // null if the request has expired
-                    command.onResponse(element);
+                    command.onResponse(element, owner);
                 }
             }
             call.request(1);

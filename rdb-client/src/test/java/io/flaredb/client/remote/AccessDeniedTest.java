@@ -3,9 +3,9 @@ package io.flaredb.client.remote;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.ScriptedStore;
@@ -98,7 +98,7 @@ class AccessDeniedTest extends SingleStoreFixture {
 
     private static void assertRejected(Runnable write) {
         assertThatThrownBy(write::run)
-                .isInstanceOf(RequestRejectedException.class)
+                .isInstanceOf(AccessDeniedException.class)
                 .hasMessageContaining("denied");
     }
 }

@@ -16,7 +16,9 @@ class ChannelPoolTest {
     @Test
     void closesIdleConnectionWhenAnotherIsOpened() {
         try (ChannelPool channels =
-                new ChannelPool(InsecureChannelCredentials.create(), Duration.ZERO)) {
+                new ChannelPool(
+                        new ClientIdentity(InsecureChannelCredentials.create(), null),
+                        Duration.ZERO)) {
             ManagedChannel former = channels.channel(FORMER);
             ManagedChannel present = channels.channel(PRESENT);
 

@@ -236,7 +236,7 @@ class RequestBatcherTest {
         DefaultEventLoop loop = new DefaultEventLoop();
         ManagedChannel channel = channels.channel(Addresses.parse(server.address()));
         channel.shutdownNow();
-        batcher = new RequestBatcher(loop, channel, () -> Long.MAX_VALUE);
+        batcher = new RequestBatcher(loop, channel, () -> Long.MAX_VALUE, status -> status);
         CountDownLatch go = new CountDownLatch(1);
         loop.execute(() -> waitFor(go));
         CompletableFuture<CompletableFuture<?>> sent = new CompletableFuture<>();
@@ -270,7 +270,8 @@ class RequestBatcherTest {
                 new RequestBatcher(
                         loop,
                         channels.channel(Addresses.parse(server.address())),
-                        () -> Long.MAX_VALUE);
+                        () -> Long.MAX_VALUE,
+                        status -> status);
         assertThatThrownBy(() -> put("a", LONG_NANOS)).isInstanceOf(StackOverflowError.class);
 
         put("b", LONG_NANOS).join();

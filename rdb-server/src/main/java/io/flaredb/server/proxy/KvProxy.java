@@ -1,6 +1,7 @@
 package io.flaredb.server.proxy;
 
 import com.google.protobuf.Message;
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
@@ -13,6 +14,7 @@ import io.flaredb.client.remote.RemoteBackend;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.session.SessionExpiredException;
 import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.transport.ClientIdentity;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RequestId;
@@ -91,7 +93,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                         endpoints.stream()
                                 .map(HostAndPort::toString)
                                 .collect(Collectors.joining(",")),
-                        credentials,
+                        new ClientIdentity(credentials, null),
                         timer);
         this.budget = new RequestMemoryBudget(maxInFlightBytes);
         this.maxResponseBytes = maxResponseBytes;
@@ -206,6 +208,13 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         return switch (error) {
             case InvalidRequestException e ->
                     new RequestFailure(Code.INVALID_ARGUMENT, e.getMessage(), e);
+            // The handshake failed between two nodes, so the caller's credentials are not the
+            // cause.
+            case AccessDeniedException e
+                    when e.reason() == AccessDeniedException.Reason.TLS_HANDSHAKE ->
+                    noEffect(Code.UNAVAILABLE, e.getMessage(), e);
+            case AccessDeniedException e ->
+                    new RequestFailure(Code.PERMISSION_DENIED, e.getMessage(), e);
             case RequestRejectedException e ->
                     noEffect(Code.FAILED_PRECONDITION, e.getMessage(), e);
             // An attempt may have fenced the write.

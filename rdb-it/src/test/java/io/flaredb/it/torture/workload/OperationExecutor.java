@@ -1,5 +1,6 @@
 package io.flaredb.it.torture.workload;
 
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
@@ -83,6 +84,10 @@ final class OperationExecutor {
                         resolve(unknown, kind, keys, calls, mapResolved);
                 case InvalidRequestException invalid -> {
                     problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, kind + " " + invalid);
+                    yield noEffect(kind, region, calls);
+                }
+                case AccessDeniedException denied -> {
+                    problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, kind + " " + denied);
                     yield noEffect(kind, region, calls);
                 }
                 case CorruptionException corruption -> failed(corruption, kind, keys);
