@@ -44,6 +44,7 @@
     <errorprone.version>2.50.0</errorprone.version>
     <googlejavaformat.version>2.0.0</googlejavaformat.version>
     <grpc.version>1.85.1</grpc.version>
+    <micrometer.version>1.18.0</micrometer.version>
     <!-- The latest version of the generator that has a linux-x86_64 binary. -->
     <grpc.generator.version>1.83.1</grpc.generator.version>
     <jmh.version>1.37</jmh.version>
@@ -300,7 +301,12 @@
       <dependency>
         <groupId>io.micrometer</groupId>
         <artifactId>micrometer-core</artifactId>
-        <version>1.18.0</version>
+        <version>${micrometer.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.micrometer</groupId>
+        <artifactId>micrometer-registry-prometheus</artifactId>
+        <version>${micrometer.version}</version>
       </dependency>
       <dependency>
         <groupId>org.slf4j</groupId>

@@ -4,8 +4,11 @@ import io.grpc.BindableService;
 import io.grpc.health.v1.HealthCheckResponse.ServingStatus;
 import io.grpc.protobuf.services.HealthStatusManager;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 
@@ -19,26 +22,47 @@ final class HealthReporter {
     /** A condition may fail for this long, so that an ordinary election is not reported. */
     static final Duration GRACE = Duration.ofSeconds(2);
 
+    private record Condition(String problem, BooleanSupplier holds) {}
+
     private final HealthStatusManager manager = new HealthStatusManager();
     private final LongSupplier nanoClock;
-    private final Map<String, BooleanSupplier> conditions = new HashMap<>();
+    private final Map<String, Condition> conditions = new TreeMap<>();
     private final Map<String, Long> failingSinceNanos = new HashMap<>();
     private boolean ready;
     private boolean stopped;
+    private String waitingFor = "the server to start";
+
+    /** Written under the lock. */
+    private volatile List<String> problems = List.of();
 
     HealthReporter(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
-        manager.setStatus(HealthStatusManager.SERVICE_NAME_ALL_SERVICES, ServingStatus.NOT_SERVING);
+        update();
     }
 
     BindableService service() {
         return manager.getHealthService();
     }
 
+    /** Adds a service that is serving whenever the server is ready. */
+    void addService(String service) {
+        setCondition(service, "", () -> true);
+    }
+
     /** Adds a service, or replaces its condition. The condition must not block. */
-    synchronized void setCondition(String service, BooleanSupplier condition) {
-        conditions.put(service, condition);
+    synchronized void setCondition(String service, String problem, BooleanSupplier condition) {
+        conditions.put(service, new Condition(problem, condition));
         update();
+    }
+
+    synchronized void setWaitingFor(String cause) {
+        waitingFor = cause;
+        update();
+    }
+
+    /** Returns why the whole server is NOT_SERVING, or an empty list. Never blocks. */
+    List<String> problems() {
+        return problems;
     }
 
     synchronized void becomeReady() {
@@ -51,17 +75,23 @@ final class HealthReporter {
         if (stopped) {
             return;
         }
-        boolean allServing = ready;
-        for (String service : conditions.keySet()) {
-            boolean serving = ready && !hasFailed(service);
-            report(service, serving);
-            allServing &= serving;
+        List<String> found = new ArrayList<>();
+        if (!ready) {
+            found.add("waiting for " + waitingFor);
         }
-        report(HealthStatusManager.SERVICE_NAME_ALL_SERVICES, allServing);
+        conditions.forEach((service, condition) -> {
+            boolean failed = ready && hasFailed(service, condition);
+            report(service, ready && !failed);
+            if (failed) {
+                found.add(condition.problem());
+            }
+        });
+        problems = List.copyOf(found);
+        report(HealthStatusManager.SERVICE_NAME_ALL_SERVICES, found.isEmpty());
     }
 
-    private boolean hasFailed(String service) {
-        if (conditions.getOrDefault(service, () -> true).getAsBoolean()) {
+    private boolean hasFailed(String service, Condition condition) {
+        if (condition.holds().getAsBoolean()) {
             failingSinceNanos.remove(service);
             return false;
         }
@@ -76,6 +106,7 @@ final class HealthReporter {
     /** Reports NOT_SERVING from now on. */
     synchronized void stop() {
         stopped = true;
+        problems = List.of("the server is stopping");
         manager.enterTerminalState();
     }
 }

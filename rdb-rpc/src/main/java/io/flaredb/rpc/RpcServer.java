@@ -221,7 +221,7 @@ public final class RpcServer implements AutoCloseable {
                     DecodingCallHandler.bind(service, MAX_INBOUND_MESSAGE_BYTES);
             builder.addService(definition);
             clientMemory.add(definition.getServiceDescriptor());
-            health.setCondition(definition.getServiceDescriptor().getName(), () -> true);
+            health.addService(definition.getServiceDescriptor().getName());
         }
         InboundMemoryLimiter internalMemory =
                 new InboundMemoryLimiter(MAX_INTERNAL_IN_FLIGHT_BYTES);
@@ -242,8 +242,9 @@ public final class RpcServer implements AutoCloseable {
         try {
             server.start();
         } catch (IOException e) {
-            throw new CannotListenException(address, reason(e), e);
+            throw CannotListenException.of(address, e);
         }
+        environment.readiness().add(health::problems);
         if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
             connections.registerMetrics(
                     environment.meterRegistry(), address.withPort(server.getPort()).toString());
@@ -281,10 +282,18 @@ public final class RpcServer implements AutoCloseable {
      * condition has been false for two seconds.
      *
      * @param service the full gRPC service name
+     * @param problem the reason that the readiness check gives while the service is not serving
      * @param condition polled on an event loop, so it must not block
      */
-    public void setHealthCondition(String service, BooleanSupplier condition) {
-        health.setCondition(service, condition);
+    public void setHealthCondition(String service, String problem, BooleanSupplier condition) {
+        health.setCondition(service, problem, condition);
+    }
+
+    /**
+     * Sets what the readiness check names as the cause of the wait until {@link #becomeReady()}.
+     */
+    public void setWaitingFor(String cause) {
+        health.setWaitingFor(cause);
     }
 
     /** Returns the listen address with the port that was actually bound. */
@@ -328,22 +337,5 @@ public final class RpcServer implements AutoCloseable {
             Thread.currentThread().interrupt();
         }
         loops.close();
-    }
-
-    /**
-     * Returns the root cause's message. Netty wraps bind errors, and their wording varies by
-     * transport.
-     */
-    private static String reason(IOException failure) {
-        String innermost = "unknown reason";
-        for (Throwable t = failure; t != null; t = t.getCause()) {
-            String message = t.getMessage();
-            if (message != null) {
-                innermost = message;
-            }
-        }
-        return innermost.contains("Address already in use")
-                ? "the address is already in use"
-                : innermost;
     }
 }

@@ -1,6 +1,7 @@
 package io.flaredb.rpc;
 
 import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.monitor.ReadinessRegistry;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
@@ -20,6 +21,7 @@ import java.util.Set;
  * @param channelCredentials secure the server's connections to the PD and to other stores
  * @param connectionLimits bound the connections that the server accepts
  * @param accessControl authenticates and authorizes callers; it is enabled if the port has TLS
+ * @param readiness receives the server's readiness check
  */
 public record ServerEnvironment(
         TimeSource clock,
@@ -27,7 +29,8 @@ public record ServerEnvironment(
         ServerCredentials serverCredentials,
         ChannelCredentials channelCredentials,
         ConnectionLimits connectionLimits,
-        AccessControl accessControl) {
+        AccessControl accessControl,
+        ReadinessRegistry readiness) {
     /** A registry that turns metrics off. Hot paths compare with it and skip their timing. */
     public static final MeterRegistry NO_METRICS = new CompositeMeterRegistry();
 
@@ -39,7 +42,8 @@ public record ServerEnvironment(
                     InsecureServerCredentials.create(),
                     InsecureChannelCredentials.create(),
                     ConnectionLimits.DEFAULT,
-                    AccessControl.DISABLED);
+                    AccessControl.DISABLED,
+                    ReadinessRegistry.NONE);
 
     /** Enables access control if the port has TLS, so that TLS alone never exposes the data. */
     public ServerEnvironment {
@@ -56,7 +60,8 @@ public record ServerEnvironment(
                 serverCredentials,
                 channelCredentials,
                 connectionLimits,
-                accessControl);
+                accessControl,
+                readiness);
     }
 
     public ServerEnvironment withMeterRegistry(MeterRegistry value) {
@@ -66,17 +71,24 @@ public record ServerEnvironment(
                 serverCredentials,
                 channelCredentials,
                 connectionLimits,
-                accessControl);
+                accessControl,
+                readiness);
     }
 
     public ServerEnvironment withCredentials(ServerCredentials server, ChannelCredentials channel) {
         return new ServerEnvironment(
-                clock, meterRegistry, server, channel, connectionLimits, accessControl);
+                clock, meterRegistry, server, channel, connectionLimits, accessControl, readiness);
     }
 
     public ServerEnvironment withConnectionLimits(ConnectionLimits value) {
         return new ServerEnvironment(
-                clock, meterRegistry, serverCredentials, channelCredentials, value, accessControl);
+                clock,
+                meterRegistry,
+                serverCredentials,
+                channelCredentials,
+                value,
+                accessControl,
+                readiness);
     }
 
     public ServerEnvironment withAccessControl(AccessControl value) {
@@ -86,6 +98,18 @@ public record ServerEnvironment(
                 serverCredentials,
                 channelCredentials,
                 connectionLimits,
+                value,
+                readiness);
+    }
+
+    public ServerEnvironment withReadiness(ReadinessRegistry value) {
+        return new ServerEnvironment(
+                clock,
+                meterRegistry,
+                serverCredentials,
+                channelCredentials,
+                connectionLimits,
+                accessControl,
                 value);
     }
 }

@@ -20,8 +20,8 @@ class HealthReporterTest {
 
     @Test
     void serviceAndServerStopServingWhenTheConditionFailsForTheGracePeriod() {
-        reporter.setCondition("kv", hasQuorum::get);
-        reporter.setCondition("other", () -> true);
+        reporter.setCondition("kv", "no quorum", hasQuorum::get);
+        reporter.addService("other");
         reporter.becomeReady();
 
         hasQuorum.set(false);

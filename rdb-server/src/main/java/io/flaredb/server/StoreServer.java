@@ -319,7 +319,10 @@ public final class StoreServer implements AutoCloseable {
                                     address()));
                     node.start();
                     node.detectStalls(loops);
-                    server.setHealthCondition(FlareKvGrpc.SERVICE_NAME, node::hasQuorum);
+                    server.setHealthCondition(
+                            FlareKvGrpc.SERVICE_NAME,
+                            "no region on this store has a leader; a majority of the replicas may be unreachable",
+                            node::hasQuorum);
                     proxy.bindTo(node.identity().clusterId());
                     node.handler().forwardWith(proxy);
                     return true;
@@ -344,6 +347,10 @@ public final class StoreServer implements AutoCloseable {
                 waitingFor = "the placement driver";
                 detail = ": " + e.getMessage(); // may differ between attempts
             }
+            server.setWaitingFor(
+                    options.pdCandidate() && node.assignedIdentity().clusterId() == 0
+                            ? waitingFor + "; a new cluster needs 'flaredb init'"
+                            : waitingFor);
             boolean shouldLog = System.nanoTime() - startNanos >= LOG_WAIT_AFTER_NANOS;
             if (shouldLog && !waitingFor.equals(logged)) {
                 log.warn("waiting for {}{}", waitingFor, detail);
@@ -364,6 +371,7 @@ public final class StoreServer implements AutoCloseable {
             if (check.isReady()) {
                 return true;
             }
+            server.setWaitingFor(check.describePending());
             if (System.nanoTime() - nextLogNanos >= 0) {
                 log.warn("not ready yet: waiting for {}", check.describePending());
                 nextLogNanos = System.nanoTime() + LOG_WAIT_INTERVAL_NANOS;

@@ -4,6 +4,8 @@ import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.config.Configuration;
 import io.flaredb.cli.logging.LogLevel;
 import io.flaredb.cli.logging.Logging;
+import io.flaredb.cli.monitor.HttpOptions;
+import io.flaredb.cli.monitor.MonitoringServer;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
@@ -20,6 +22,7 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Option;
@@ -58,6 +61,8 @@ public abstract class DaemonCommand implements Callable<Integer> {
     }
 
     @Spec protected CommandSpec spec;
+
+    @Mixin protected HttpOptions http;
 
     @Option(
             names = Configuration.OPTION,
@@ -112,6 +117,9 @@ public abstract class DaemonCommand implements Callable<Integer> {
             description = "Ignore Ctrl-C and stop when stdin is closed. Used by flaredb dev.")
     private boolean child;
 
+    /** Null until the servers start, and if the HTTP port is disabled. */
+    private @Nullable MonitoringServer monitoring;
+
     @Override
     public final Integer call() {
         rejectClientOptions();
@@ -125,7 +133,13 @@ public abstract class DaemonCommand implements Callable<Integer> {
         if (polling == Polling.ON || (polling == Polling.AUTO && BusyPoll.isAffordable())) {
             BusyPoll.allow();
         }
-        return serve(environment).number();
+        try {
+            return serve(environment).number();
+        } finally {
+            if (monitoring != null) {
+                monitoring.close();
+            }
+        }
     }
 
     /**
@@ -184,13 +198,41 @@ public abstract class DaemonCommand implements Callable<Integer> {
     }
 
     /**
-     * Returns the environment of this process's servers, and warns about a low descriptor limit.
+     * Opens the HTTP port and returns the environment of this process's servers. Warns about a low
+     * descriptor limit. Call it once.
      */
     protected final ServerEnvironment serverEnvironment(DescriptorBudget.Servers servers) {
         DescriptorBudget budget = DescriptorBudget.ofThisProcess(servers);
         ConnectionLimits limits = budget.limits(maxConnections);
         budget.warning(limits).ifPresent(LOG::warn);
-        return ServerEnvironment.DEFAULT.withConnectionLimits(limits);
+        ServerEnvironment environment = ServerEnvironment.DEFAULT.withConnectionLimits(limits);
+        monitoring = http.start(environment);
+        return monitoring == null ? environment : monitoring.environment();
+    }
+
+    /**
+     * Reports that the servers of this process have started.
+     *
+     * @param fields the fields of the ready line that precede the HTTP address
+     */
+    protected final Daemon.Servers started(String fields, Path dataDir, Runnable close) {
+        MonitoringServer server = monitoring;
+        if (server == null) {
+            return new Daemon.Servers(readyLine(fields, HttpOptions.OFF, dataDir), close);
+        }
+        server.markRunning();
+        return new Daemon.Servers(
+                readyLine(fields, server.address().toString(), dataDir),
+                () -> {
+                    server.markStopping();
+                    close.run();
+                });
+    }
+
+    /** Formats the ready line. The data directory comes last, because it may contain spaces. */
+    protected final String readyLine(String fields, String httpAddress, Path dataDir) {
+        return "flaredb %s ready: %s http %s data %s"
+                .formatted(spec.name(), fields, httpAddress, dataDir);
     }
 
     /** Parses the value of {@code --join}. */

@@ -80,14 +80,12 @@ public final class PdCommand extends DaemonCommand {
                                 .applyTo(PdOptions.defaults())
                                 .withEnvironment(serverEnvironment(DescriptorBudget.Servers.PD)),
                         daemon::fail);
-        return new Daemon.Servers(
-                "flaredb pd ready: "
-                        + AddressOptions.describe(pd.addresses())
+        return started(
+                AddressOptions.describe(pd.addresses())
                         + (pd.clusterId() == 0
                                 ? " waiting for 'flaredb pd member add " + pd.address() + "'"
-                                : " cluster " + Long.toUnsignedString(pd.clusterId()))
-                        + " data "
-                        + directory,
+                                : " cluster " + Long.toUnsignedString(pd.clusterId())),
+                directory,
                 pd::close);
     }
 

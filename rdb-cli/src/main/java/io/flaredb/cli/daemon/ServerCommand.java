@@ -91,17 +91,15 @@ public final class ServerCommand extends DaemonCommand {
                 StoreServer.start(
                         dataDir, address, pd.endpoints(), labels.applyTo(options), daemon::fail);
         StoreIdentity identity = server.node().assignedIdentity();
-        return new Daemon.Servers(
-                "flaredb server ready: "
-                        + AddressOptions.describe(server.addresses())
+        return started(
+                AddressOptions.describe(server.addresses())
                         + " store "
                         + Long.toUnsignedString(identity.storeId())
                         + " cluster "
                         + Long.toUnsignedString(identity.clusterId())
                         + " pd "
-                        + pd.text()
-                        + " data "
-                        + dataDir,
+                        + pd.text(),
+                dataDir,
                 server::close);
     }
 

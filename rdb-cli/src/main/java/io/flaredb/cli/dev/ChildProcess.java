@@ -29,7 +29,7 @@ final class ChildProcess {
 
     private static final Pattern READY =
             Pattern.compile(
-                    "flaredb node ready: (\\S+)(?: listen \\S+)? store (\\d+) cluster (\\d+) .*");
+                    "flaredb node ready: (\\S+)(?: listen \\S+)? store (\\d+) cluster (\\d+) http (\\S+) .*");
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
 
     /** A process killed by a signal exits with this value plus the signal number. */
@@ -154,6 +154,11 @@ final class ChildProcess {
     /** Returns the cluster ID. Blocks until the process is ready. */
     String clusterId() {
         return readyLine().group(3);
+    }
+
+    /** Returns the HTTP address, or "off". Blocks until the process is ready. */
+    String httpAddress() {
+        return readyLine().group(4);
     }
 
     private Matcher readyLine() {

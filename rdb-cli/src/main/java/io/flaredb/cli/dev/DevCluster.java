@@ -151,6 +151,11 @@ final class DevCluster implements AutoCloseable {
                 + nodes.getFirst().clusterId();
     }
 
+    /** Returns the HTTP addresses of the nodes, separated by commas. */
+    String httpAddresses() {
+        return nodes.stream().map(ChildProcess::httpAddress).collect(Collectors.joining(","));
+    }
+
     /** Stops all processes and waits for them. */
     @Override
     public void close() {

@@ -28,6 +28,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -142,15 +144,14 @@ public final class DevCommand extends DaemonCommand {
             pd.close();
             throw e;
         }
-        return new Daemon.Servers(
-                "flaredb dev ready: pd "
+        return started(
+                "pd "
                         + pd.address()
                         + " store "
                         + store.address()
                         + " cluster "
-                        + Long.toUnsignedString(pd.clusterId())
-                        + " data "
-                        + dataDir,
+                        + Long.toUnsignedString(pd.clusterId()),
+                dataDir,
                 () -> {
                     store.close(); // requests in flight may still need PD
                     pd.close();
@@ -196,6 +197,7 @@ public final class DevCommand extends DaemonCommand {
             DevDirectory directory,
             Daemon daemon) {
         List<String> arguments = nodeArguments(environment, addresses);
+        List<String> httpArguments = IntStream.range(0, nodes).mapToObj(http::argument).toList();
         int replicas = Math.min(nodes, InitCommand.DEFAULT_REPLICAS);
         int pdMembers = replicas == InitCommand.DEFAULT_REPLICAS ? replicas : 1;
         InitClient init =
@@ -206,7 +208,11 @@ public final class DevCommand extends DaemonCommand {
         DevCluster cluster = new DevCluster(environment);
         try {
             for (int i = 0; i < nodes; i++) {
-                cluster.startNode(addresses.get(i), directory.node(i + 1), arguments);
+                cluster.startNode(
+                        addresses.get(i),
+                        directory.node(i + 1),
+                        Stream.concat(arguments.stream(), Stream.of(httpArguments.get(i)))
+                                .toList());
             }
             cluster.awaitNodes(() ->
                     init.initIfNew(
@@ -219,7 +225,7 @@ public final class DevCommand extends DaemonCommand {
                 .thenRun(() -> daemon.fail(new IllegalStateException("all processes have exited")));
         cluster.table().forEach(line -> environment.out().print(line + '\n'));
         return new Daemon.Servers(
-                "flaredb dev ready: " + cluster.readyLineFields() + " data " + dataDir,
+                readyLine(cluster.readyLineFields(), cluster.httpAddresses(), dataDir),
                 cluster::close);
     }
 

@@ -97,13 +97,13 @@ public final class NodeCommand extends DaemonCommand {
                         labels.applyTo(replication.applyTo(storeOptions)),
                         storeDownTime.applyTo(PdOptions.defaults().withEnvironment(environment)),
                         daemon::fail);
-        return new Daemon.Servers(
-                "flaredb node ready: %s store %s cluster %s data %s"
+        return started(
+                "%s store %s cluster %s"
                         .formatted(
                                 AddressOptions.describe(node.addresses()),
                                 Long.toUnsignedString(node.identity().storeId()),
-                                Long.toUnsignedString(node.identity().clusterId()),
-                                dataDir),
+                                Long.toUnsignedString(node.identity().clusterId())),
+                dataDir,
                 node::close);
     }
 }

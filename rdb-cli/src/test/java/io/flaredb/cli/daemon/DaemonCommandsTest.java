@@ -32,7 +32,7 @@ class DaemonCommandsTest {
                 InProcessDaemon server = server("store", pd.ready("ready:"))) {
             assertThat(pd.out())
                     .matches(
-                            "flaredb pd ready: 127\\.0\\.0\\.1:\\d+ cluster \\d+ data "
+                            "flaredb pd ready: 127\\.0\\.0\\.1:\\d+ cluster \\d+ http 127\\.0\\.0\\.1:\\d+ data "
                                     + directory.resolve("pd")
                                     + "\n");
             assertThat(server.out())
@@ -43,6 +43,8 @@ class DaemonCommandsTest {
                                     + pd.ready("cluster")
                                     + " pd "
                                     + pd.ready("ready:")
+                                    + " http "
+                                    + server.ready("http")
                                     + " data "
                                     + directory.resolve("store")
                                     + "\n");

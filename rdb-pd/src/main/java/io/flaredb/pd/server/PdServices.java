@@ -51,6 +51,7 @@ public final class PdServices {
     public void reportHealthTo(RpcServer server) {
         server.setHealthCondition(
                 PlacementDriverGrpc.SERVICE_NAME,
+                "the PD member knows no leader; a majority of the members may be unreachable",
                 () -> !node.isInitialized() || node.info().getLeaderId() != 0);
     }
 

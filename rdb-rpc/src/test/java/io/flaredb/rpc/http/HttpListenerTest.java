@@ -1,0 +1,90 @@
+package io.flaredb.rpc.http;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.flaredb.rpc.HostAndPort;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.Socket;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+class HttpListenerTest {
+    private static final int MAX_CONNECTIONS = 4;
+
+    private final HttpListener listener =
+            new HttpListener(
+                    new HostAndPort("127.0.0.1", 0),
+                    null,
+                    MAX_CONNECTIONS,
+                    Map.of(
+                            "/a",
+                                    _ ->
+                                            CompletableFuture.completedFuture(
+                                                    HttpReply.text(200, "body")),
+                            "/broken",
+                                    _ ->
+                                            CompletableFuture.failedFuture(
+                                                    new IllegalStateException(
+                                                            "expected by the test"))));
+
+    @AfterEach
+    void close() {
+        listener.close();
+    }
+
+    @Test
+    void servesGetAndHead() throws IOException {
+        assertThat(send("GET /a?verbose HTTP/1.1"))
+                .startsWith("HTTP/1.1 200")
+                .endsWith("\r\n\r\nbody\n");
+        assertThat(send("HEAD /a HTTP/1.1")).contains("content-length: 5").endsWith("\r\n\r\n");
+    }
+
+    @Test
+    void rejectsOtherRequests() throws IOException {
+        assertThat(send("GET /ab HTTP/1.1")).startsWith("HTTP/1.1 404").contains("/a, /broken");
+        assertThat(send("DELETE /a HTTP/1.1")).startsWith("HTTP/1.1 405");
+        assertThat(send("GET /a HTTP/1.1\r\nx: " + "y".repeat(9_000))).startsWith("HTTP/1.1 400");
+        assertThat(send("nonsense")).startsWith("HTTP/1.1 400");
+        assertThat(send("GET /broken HTTP/1.1"))
+                .startsWith("HTTP/1.1 500")
+                .doesNotContain("expected");
+    }
+
+    @Test
+    void idleConnectionsAreReplacedInsteadOfBlockingAProbe() throws IOException {
+        List<Socket> idle = new ArrayList<>();
+        try {
+            for (int i = 0; i < 3 * MAX_CONNECTIONS; i++) {
+                idle.add(connect());
+            }
+            assertThat(send("GET /a HTTP/1.1")).startsWith("HTTP/1.1 200");
+            for (Socket replaced : idle.subList(0, 2 * MAX_CONNECTIONS)) {
+                assertThat(replaced.getInputStream().read()).isEqualTo(-1);
+            }
+        } finally {
+            for (Socket socket : idle) {
+                socket.close();
+            }
+        }
+    }
+
+    private String send(String head) throws IOException {
+        try (Socket socket = connect()) {
+            socket.getOutputStream().write((head + "\r\n\r\n").getBytes(StandardCharsets.UTF_8));
+            return new String(socket.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        }
+    }
+
+    private Socket connect() throws IOException {
+        Socket socket = new Socket(InetAddress.getLoopbackAddress(), listener.address().port());
+        socket.setSoTimeout(20_000);
+        return socket;
+    }
+}
