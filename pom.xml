@@ -414,6 +414,9 @@
           <version>3.5.1</version>
           <configuration>
             <archive>
+              <manifest>
+                <addDefaultImplementationEntries>true</addDefaultImplementationEntries>
+              </manifest>
               <manifestEntries>
                 <!-- Every module that builds a jar must define this property. -->
                 <Automatic-Module-Name>${flaredb.module.name}</Automatic-Module-Name>

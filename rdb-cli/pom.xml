@@ -148,7 +148,6 @@
               <addClasspath>true</addClasspath>
               <classpathPrefix>lib/</classpathPrefix>
               <mainClass>io.flaredb.cli.Main</mainClass>
-              <addDefaultImplementationEntries>true</addDefaultImplementationEntries>
             </manifest>
             <manifestEntries>
               <Class-Path>lib/logging/logback-classic.jar lib/logging/logback-core.jar lib/logging/jul-to-slf4j.jar</Class-Path>

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import io.flaredb.rpc.version.ClusterVersion;
 import java.io.IOException;
 import java.math.BigInteger;
 import java.nio.file.Files;
@@ -345,7 +346,11 @@ class ClientCommandsTest {
         assertThat(text.out())
                 .contains("cluster  " + dev.ready("cluster") + "\n")
                 .contains("stores   1 (1 up)\n")
+                .contains("version  " + ClusterVersion.LATEST + "\n")
                 .contains("regions  1\n");
+        assertThat(status.get("cluster_version").getAsInt()).isEqualTo(ClusterVersion.LATEST);
+        assertThat(store.getAsJsonObject("version").get("max_cluster_version").getAsInt())
+                .isEqualTo(ClusterVersion.LATEST);
         assertThat(CliRun.flaredb(env, new byte[0], "store", "list").out()).hasLineCount(2);
         assertThat(CliRun.flaredb(env, new byte[0], "region", "list").out()).hasLineCount(2);
     }

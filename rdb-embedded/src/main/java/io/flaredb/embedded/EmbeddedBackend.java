@@ -25,6 +25,7 @@ import io.flaredb.pd.tso.TimestampsUnavailableException;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.request.RequestFailure;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -85,7 +86,10 @@ final class EmbeddedBackend implements Backend {
                                         pd.addresses().addressOf(pd.memberId()),
                                         true,
                                         PdMemberInfo.State.UP,
-                                        "")));
+                                        "",
+                                        Optional.of(
+                                                ClusterInfoMapper.version(
+                                                        pd.options().version())))));
     }
 
     @Override

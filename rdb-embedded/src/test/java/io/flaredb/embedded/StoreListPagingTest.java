@@ -8,6 +8,7 @@ import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.placement.GrpcPdClient;
 import io.grpc.InsecureChannelCredentials;
 import java.nio.file.Path;
@@ -34,6 +35,7 @@ class StoreListPagingTest {
             for (int i = 1; i <= STORES; i++) {
                 pd.register(
                         RegisterStoreRequest.newBuilder()
+                                .setVersion(ClusterVersion.LOCAL)
                                 .setStoreUuid(ByteString.copyFromUtf8("%016d".formatted(i)))
                                 .setAddress("a:" + i)
                                 .build());

@@ -11,6 +11,7 @@ import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.UuidBytes;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.compaction.StoreCompactor;
@@ -68,6 +69,7 @@ public final class StoreNode implements AutoCloseable {
     private final WriteAdmission writeAdmission;
     private final RegionRouter router;
     private final KvHandler handler;
+    private final ClusterVersion clusterVersion = new ClusterVersion();
 
     /**
      * Identifies this process to the placement driver, which rejects requests for this store from
@@ -93,6 +95,8 @@ public final class StoreNode implements AutoCloseable {
         this.identity = identity;
         this.options = options;
         this.onFatal = onFatal;
+        ClusterVersion.registerGauge(
+                options.environment().meterRegistry(), "store", clusterVersion::get);
         this.readPool = new ReadPool(options.readLimits());
         this.writeAdmission = new WriteAdmission(engine);
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);
@@ -156,6 +160,7 @@ public final class StoreNode implements AutoCloseable {
                         registered.getClusterId(),
                         registered.getStoreId());
         assignedIdentity = joined;
+        clusterVersion.raiseTo(registered.getClusterVersion());
         if (!joined.equals(stored)) {
             if (stored.storeId() != 0) { // under another ID, the store would delete its replicas
                 throw PdException.rejected(
@@ -182,7 +187,15 @@ public final class StoreNode implements AutoCloseable {
         }
         runtime =
                 StoreRuntime.of(
-                        dataDir, address, engine, joined, incarnation, pd, options, this::fail);
+                        dataDir,
+                        address,
+                        engine,
+                        joined,
+                        incarnation,
+                        clusterVersion,
+                        pd,
+                        options,
+                        this::fail);
         return 0;
     }
 
@@ -207,6 +220,7 @@ public final class StoreNode implements AutoCloseable {
                 .setAllowDataLoss(options.allowDataLoss())
                 .putAllLabels(options.labels())
                 .setPdCandidate(options.pdCandidate())
+                .setVersion(ClusterVersion.LOCAL)
                 .setNoReplace(!options.allowReplacement())
                 .setIncarnation(incarnation);
     }
@@ -354,6 +368,11 @@ public final class StoreNode implements AutoCloseable {
     /** Returns the component that knows which stores an unsafe recovery has banned. */
     public BanDetector banDetector() {
         return requireRuntime().banDetector();
+    }
+
+    /** Returns the gate that decides which log commands, formats and RPCs this store may use. */
+    public ClusterVersion clusterVersion() {
+        return clusterVersion;
     }
 
     /** Returns the handler for key-value requests. */

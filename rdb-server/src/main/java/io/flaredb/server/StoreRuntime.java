@@ -3,6 +3,7 @@ package io.flaredb.server;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.group.RaftHost;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.heartbeat.HeartbeatScheduler;
 import io.flaredb.server.heartbeat.HeartbeatTask;
@@ -55,6 +56,7 @@ record StoreRuntime(
             StorageEngine engine,
             StoreIdentity self,
             long incarnation,
+            ClusterVersion clusterVersion,
             PdClient pd,
             StoreOptions options,
             Consumer<Throwable> onFatal) {
@@ -105,6 +107,7 @@ record StoreRuntime(
                 new HeartbeatTask(
                         self,
                         incarnation,
+                        clusterVersion,
                         address,
                         engine,
                         pd,

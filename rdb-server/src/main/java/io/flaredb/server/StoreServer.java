@@ -124,6 +124,7 @@ public final class StoreServer implements AutoCloseable {
         if (node.identity().clusterId() != 0) {
             pd.requireGeneration(node.identity().clusterId(), checkpoints.latest().getGeneration());
         }
+        node.clusterVersion().raiseTo(checkpoints.latest().getClusterVersion());
         pd.onCheckpoint(checkpoints::update);
         server.add(
                 new CheckpointService(

@@ -19,7 +19,7 @@ import picocli.CommandLine.Parameters;
         description = "Show and change the cluster's settings, or check a server's configuration.",
         subcommands = {ConfigCommand.ShowConfig.class, ConfigCommand.SetConfig.class})
 public final class ConfigCommand extends CommandGroup {
-    record ConfigJson(int replicas, int pdMembers, long maxStoreDownTimeMs) {}
+    record ConfigJson(int replicas, int pdMembers, long maxStoreDownTimeMs, int clusterVersion) {}
 
     @Command(name = "show", description = "Show the cluster's settings.")
     static final class ShowConfig extends ClientCommand {
@@ -28,7 +28,12 @@ public final class ConfigCommand extends CommandGroup {
             ClusterSettings settings = db.cluster().settings();
             long downMillis = settings.maxStoreDownTime().toMillis();
             if (output.isJson()) {
-                output.json(new ConfigJson(settings.replicas(), settings.pdMembers(), downMillis));
+                output.json(
+                        new ConfigJson(
+                                settings.replicas(),
+                                settings.pdMembers(),
+                                downMillis,
+                                settings.clusterVersion()));
                 return ExitCode.OK;
             }
             Table table = new Table("SETTING", "VALUE");
@@ -40,6 +45,7 @@ public final class ConfigCommand extends CommandGroup {
                                     ? "manual"
                                     : String.valueOf(settings.pdMembers())));
             table.add(List.of("max-store-down-time", duration(downMillis)));
+            table.add(List.of("cluster-version", String.valueOf(settings.clusterVersion())));
             table.lines().forEach(output::line);
             return ExitCode.OK;
         }

@@ -32,7 +32,12 @@ public final class PdMemberCommand extends CommandGroup {
     record MemberListJson(List<MemberJson> members) {}
 
     record MemberJson(
-            Uint64 id, String address, boolean leader, String state, @Nullable String problem) {}
+            Uint64 id,
+            String address,
+            boolean leader,
+            String state,
+            @Nullable String problem,
+            @Nullable VersionJson version) {}
 
     record AddedMemberJson(Uint64 id, String address) {}
 
@@ -46,7 +51,7 @@ public final class PdMemberCommand extends CommandGroup {
                         new MemberListJson(members.stream().map(PdMemberCommand::json).toList()));
                 return ExitCode.OK;
             }
-            Table table = new Table("MEMBER", "ADDRESS", "ROLE", "STATE");
+            Table table = new Table("MEMBER", "ADDRESS", "ROLE", "STATE", "VERSION");
             for (PdMemberInfo member : members) {
                 table.add(
                         List.of(
@@ -56,7 +61,11 @@ public final class PdMemberCommand extends CommandGroup {
                                 state(member)
                                         + (member.problem().isEmpty()
                                                 ? ""
-                                                : " (" + member.problem() + ")")));
+                                                : " (" + member.problem() + ")"),
+                                member.version()
+                                        .map(VersionJson::of)
+                                        .map(VersionJson::text)
+                                        .orElse("-")));
             }
             table.lines().forEach(output::line);
             return ExitCode.OK;
@@ -133,7 +142,8 @@ public final class PdMemberCommand extends CommandGroup {
                 member.address(),
                 member.leader(),
                 state(member),
-                member.problem().isEmpty() ? null : member.problem());
+                member.problem().isEmpty() ? null : member.problem(),
+                member.version().map(VersionJson::of).orElse(null));
     }
 
     private static String state(PdMemberInfo member) {

@@ -48,7 +48,8 @@ public final class StoreCommand extends CommandGroup {
             @Nullable Integer regionCount,
             @Nullable Boolean writable,
             String lifecycle,
-            Map<String, String> labels) {}
+            Map<String, String> labels,
+            VersionJson version) {}
 
     @Command(name = "list", description = "List all stores.")
     static final class ListStores extends ClientCommand {
@@ -104,12 +105,21 @@ public final class StoreCommand extends CommandGroup {
                 stats.map(StoreInfo.Stats::regionCount).orElse(null),
                 stats.map(StoreInfo.Stats::writable).orElse(null),
                 name(store.lifecycle()),
-                store.labels());
+                store.labels(),
+                VersionJson.of(store.version()));
     }
 
     static void table(List<StoreInfo> stores, Output output) {
         Table table =
-                new Table("STORE", "ADDRESS", "STATE", "REGIONS", "USED", "AVAILABLE", "LABELS");
+                new Table(
+                        "STORE",
+                        "ADDRESS",
+                        "STATE",
+                        "REGIONS",
+                        "USED",
+                        "AVAILABLE",
+                        "VERSION",
+                        "LABELS");
         for (StoreInfo store : stores) {
             List<String> row = new ArrayList<>();
             row.add(Long.toUnsignedString(store.id()));
@@ -119,6 +129,7 @@ public final class StoreCommand extends CommandGroup {
             row.add(stats.map(s -> String.valueOf(s.regionCount())).orElse("-"));
             row.add(stats.map(s -> Table.size(s.usedBytes())).orElse("-"));
             row.add(stats.map(s -> Table.size(s.availableBytes())).orElse("-"));
+            row.add(VersionJson.of(store.version()).text());
             row.add(store.labels().isEmpty() ? "-" : StoreLabels.format(store.labels()));
             table.add(row);
         }

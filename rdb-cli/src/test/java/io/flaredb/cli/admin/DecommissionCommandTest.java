@@ -7,6 +7,7 @@ import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.RegionInfo.Health;
 import io.flaredb.client.admin.SchedulerInfo;
+import io.flaredb.client.admin.ServerVersion;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.admin.StoreInfo.Lifecycle;
 import io.flaredb.client.admin.StoreInfo.State;
@@ -64,8 +65,9 @@ class DecommissionCommandTest {
         return DecommissionCommand.memberObstacle(
                         address,
                         List.of(
-                                new PdMemberInfo(1, "a", true, PdMemberInfo.State.UP, ""),
-                                new PdMemberInfo(2, "b", false, otherMember, "")))
+                                new PdMemberInfo(
+                                        1, "a", true, PdMemberInfo.State.UP, "", Optional.empty()),
+                                new PdMemberInfo(2, "b", false, otherMember, "", Optional.empty())))
                 .orElse("");
     }
 
@@ -78,6 +80,7 @@ class DecommissionCommandTest {
                 Optional.empty(),
                 OptionalLong.empty(),
                 lifecycle,
-                Map.of());
+                Map.of(),
+                new ServerVersion("", 1));
     }
 }

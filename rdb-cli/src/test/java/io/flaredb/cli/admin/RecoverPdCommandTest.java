@@ -30,6 +30,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.grpc.BindableService;
@@ -300,6 +301,7 @@ class RecoverPdCommandTest {
 
     private static RegisterStoreRequest newStore() {
         return RegisterStoreRequest.newBuilder()
+                .setVersion(ClusterVersion.LOCAL)
                 .setStoreUuid(ByteString.copyFrom(new byte[16]))
                 .setAddress("127.0.0.1:1")
                 .build();

@@ -11,5 +11,9 @@ import java.time.Duration;
  *     manages the members
  * @param maxStoreDownTime the time without a heartbeat after which a store's replicas are rebuilt
  *     on other stores. It is an option of the process that leads the placement driver.
+ * @param clusterVersion the version that all stores and members support, which enables new
+ *     features. The placement driver raises it at the end of a rolling upgrade, and never lowers
+ *     it.
  */
-public record ClusterSettings(int replicas, int pdMembers, Duration maxStoreDownTime) {}
+public record ClusterSettings(
+        int replicas, int pdMembers, Duration maxStoreDownTime, int clusterVersion) {}

@@ -18,6 +18,7 @@ import java.util.OptionalLong;
  *     over its replicas, or empty
  * @param lifecycle whether the store is being decommissioned
  * @param labels the labels with which the store was started, ordered by key
+ * @param version the release that the store runs, or ran last
  */
 public record StoreInfo(
         long id,
@@ -27,7 +28,8 @@ public record StoreInfo(
         Optional<Stats> stats,
         OptionalLong replacedBy,
         Lifecycle lifecycle,
-        Map<String, String> labels) {
+        Map<String, String> labels,
+        ServerVersion version) {
 
     /** The liveness of a store, derived from its heartbeats. */
     public enum State {

@@ -2,6 +2,7 @@ package io.flaredb.client.pd;
 
 import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.spi.ClusterInfoMapper;
 import io.flaredb.proto.pd.AddMemberRequest;
 import io.flaredb.proto.pd.ListMembersRequest;
 import io.flaredb.proto.pd.PdMemberStatus;
@@ -9,6 +10,7 @@ import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RemoveMemberRequest;
 import io.flaredb.proto.pd.TransferPdLeaderRequest;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /** Lists and changes the members of the placement driver. Thread-safe. */
@@ -85,6 +87,9 @@ public final class PdMemberAdmin {
                 status.getMember().getAddress(),
                 status.getLeader(),
                 state,
-                status.getProblem());
+                status.getProblem(),
+                status.hasVersion()
+                        ? Optional.of(ClusterInfoMapper.version(status.getVersion()))
+                        : Optional.empty());
     }
 }

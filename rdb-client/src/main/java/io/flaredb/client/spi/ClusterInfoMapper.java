@@ -5,7 +5,9 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.ServerVersion;
 import io.flaredb.client.admin.StoreInfo;
+import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionHealth;
@@ -39,7 +41,13 @@ public final class ClusterInfoMapper {
                         ? OptionalLong.empty()
                         : OptionalLong.of(status.getReplacedBy()),
                 lifecycle(status.getLifecycle()),
-                Collections.unmodifiableMap(new TreeMap<>(status.getLabelsMap())));
+                Collections.unmodifiableMap(new TreeMap<>(status.getLabelsMap())),
+                version(status.getVersion()));
+    }
+
+    public static ServerVersion version(NodeVersion version) {
+        return new ServerVersion(
+                version.getSoftware(), Math.max(1, version.getMaxClusterVersion()));
     }
 
     private static StoreInfo.Lifecycle lifecycle(StoreLifecycle lifecycle) {

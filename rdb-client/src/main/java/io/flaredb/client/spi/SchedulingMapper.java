@@ -21,7 +21,8 @@ public final class SchedulingMapper {
         return new ClusterSettings(
                 response.getConfig().getReplicas(),
                 response.getConfig().getPdMembers(),
-                Duration.ofMillis(response.getMaxStoreDownTimeMs()));
+                Duration.ofMillis(response.getMaxStoreDownTimeMs()),
+                Math.max(1, response.getClusterVersion()));
     }
 
     public static List<SchedulerInfo> schedulers(ListSchedulersResponse response) {

@@ -81,6 +81,7 @@ public final class PlacementDriver implements AutoCloseable {
     private final TimestampOracle oracle;
     private final TimestampRateLimiter timestampLimiter;
     private final RouteDisputes disputes;
+    private final VersionUpgrade upgrade;
     private final RecoveryCoordinator recovery;
 
     private PlacementDriver(
@@ -106,6 +107,7 @@ public final class PlacementDriver implements AutoCloseable {
                         environment.clock());
         this.scheduling = new SchedulingAdmin(state, steps, options.maxStoreDownTime());
         this.oracle = oracle;
+        this.upgrade = new VersionUpgrade(state, options.version());
         this.timestampLimiter = new TimestampRateLimiter(environment.clock()::nanoTime);
         this.disputes = new RouteDisputes(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.recovery =
@@ -193,9 +195,11 @@ public final class PlacementDriver implements AutoCloseable {
         storeMonitor.forget(store.id());
         steps.stability().connected(store.id());
         steps.requestRound();
+        upgrade.attemptAsOnlyMember(); // An embedded placement driver has no membership thread.
         return RegisterStoreResponse.newBuilder()
                 .setClusterId(clusterId)
                 .setStoreId(store.id())
+                .setClusterVersion(state.current().clusterVersion())
                 .build();
     }
 
@@ -267,14 +271,15 @@ public final class PlacementDriver implements AutoCloseable {
                         storeMonitor.decideHeartbeat(
                                 current,
                                 requireActive(current, request.getStoreId()),
-                                request.getStats(),
+                                request,
                                 environment.clock().currentTimeMillis()));
         StoreRecord store = requireStore(after, request.getStoreId());
         StoreHeartbeatResponse.Builder response =
                 StoreHeartbeatResponse.newBuilder()
                         .setLogPosition(store.stats().getLogPosition())
                         .setReplicas(after.config().getReplicas())
-                        .setLifecycle(store.lifecycle());
+                        .setLifecycle(store.lifecycle())
+                        .setClusterVersion(after.clusterVersion());
         recovery.addInstructions(request.getStoreId(), response);
         return response.build();
     }

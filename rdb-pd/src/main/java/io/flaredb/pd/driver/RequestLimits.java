@@ -2,10 +2,12 @@ package io.flaredb.pd.driver;
 
 import com.google.protobuf.MessageLite;
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreStats;
+import java.util.regex.Pattern;
 
 /** Rejects oversized fields and implausible numbers before the placement driver stores them. */
 final class RequestLimits {
@@ -23,6 +25,8 @@ final class RequestLimits {
     private static final int MAX_DESCRIPTOR_BYTES = 16 * 1024;
 
     private static final int MAX_STATS_BYTES = 256;
+    private static final int MAX_VERSION_BYTES = 256;
+    private static final Pattern SOFTWARE_VERSION = Pattern.compile("\\p{Print}{0,64}");
 
     private static final int MAX_LEADERLESS_REGIONS = 4_096;
 
@@ -35,6 +39,7 @@ final class RequestLimits {
                 "the number of leaderless_region_ids",
                 heartbeat.getLeaderlessRegionIdsCount(),
                 MAX_LEADERLESS_REGIONS);
+        check(heartbeat.getVersion());
         StoreStats stats = heartbeat.getStats();
         checkSize("stats", stats, MAX_STATS_BYTES);
         checkLogPosition(stats.getLogPosition());
@@ -58,6 +63,14 @@ final class RequestLimits {
                 MAX_STEP_ERROR_LENGTH);
         checkAtMost("applied_index", heartbeat.getAppliedIndex(), MAX_COUNTER);
         checkAtMost("approximate_size_bytes", heartbeat.getApproximateSizeBytes(), MAX_COUNTER);
+    }
+
+    static void check(NodeVersion version) {
+        checkSize("version", version, MAX_VERSION_BYTES);
+        if (!SOFTWARE_VERSION.matcher(version.getSoftware()).matches()) {
+            throw new PlacementDriverException.InvalidRequest(
+                    "the software version is invalid; it must have at most 64 printable ASCII characters");
+        }
     }
 
     static void checkLogPosition(long position) {

@@ -5,6 +5,7 @@ import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.proto.pd.StoreStatus;
@@ -51,14 +52,22 @@ final class StoreMonitor {
 
     /**
      * Records a heartbeat. The change is empty unless the log position, which detects a rolled-back
-     * store, or the store's ability to write has changed.
+     * store, the store's ability to write or its version has changed.
      */
     Change decideHeartbeat(
-            ClusterState state, StoreRecord store, StoreStats stats, long nowMillis) {
+            ClusterState state,
+            StoreRecord store,
+            StoreHeartbeatRequest heartbeat,
+            long nowMillis) {
+        StoreStats stats = heartbeat.getStats();
         latest.put(store.id(), new Heartbeat(stats, nowMillis));
-        StoreRecord updated = store.withHeartbeat(stats, nowMillis);
+        StoreRecord updated =
+                store.withHeartbeat(stats, nowMillis)
+                        .withVersion(
+                                heartbeat.hasVersion() ? heartbeat.getVersion() : store.version());
         boolean isUnchanged =
                 store.hasStats()
+                        && updated.version().equals(store.version())
                         && updated.stats().getLogPosition() == store.stats().getLogPosition()
                         && stats.getWritable() == store.stats().getWritable();
         return isUnchanged
@@ -87,6 +96,7 @@ final class StoreMonitor {
                         .setState(stateOf(store.id()))
                         .setLifecycle(store.lifecycle())
                         .setPdCandidate(store.pdCandidate())
+                        .setVersion(store.version())
                         .putAllLabels(store.labels())
                         .setLastHeartbeatMs(store.lastHeartbeatMillis())
                         .setReplacedBy(store.replacedBy());

@@ -7,12 +7,14 @@ import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.label.StoreLabels;
+import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.UuidBytes;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.storage.RawEntry;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -56,6 +58,7 @@ import org.slf4j.LoggerFactory;
  * @param incarnation identifies the store's process, or 0 if not reported
  * @param labels the validated labels
  * @param pdCandidate whether the process can also run a member of the placement driver
+ * @param version the release of the process
  */
 record StoreRegistration(
         UUID uuid,
@@ -66,7 +69,8 @@ record StoreRegistration(
         boolean allowDataLoss,
         long incarnation,
         Map<String, String> labels,
-        boolean pdCandidate) {
+        boolean pdCandidate,
+        NodeVersion version) {
     private static final Logger LOG = LoggerFactory.getLogger(StoreRegistration.class);
 
     /** Validates a request. */
@@ -77,6 +81,7 @@ record StoreRegistration(
                             .formatted(request.getStoreUuid().size()));
         }
         RequestLimits.checkLogPosition(request.getLogPosition());
+        RequestLimits.check(request.getVersion());
         return new StoreRegistration(
                 UuidBytes.decode(request.getStoreUuid().toByteArray()),
                 request.getClusterId(),
@@ -86,7 +91,8 @@ record StoreRegistration(
                 request.getAllowDataLoss(),
                 request.getIncarnation(),
                 validLabels(request),
-                request.getPdCandidate());
+                request.getPdCandidate(),
+                request.getVersion());
     }
 
     private static Map<String, String> validLabels(RegisterStoreRequest request) {
@@ -117,6 +123,10 @@ record StoreRegistration(
                             .formatted(Long.toUnsignedString(storeId)));
         }
         checkIdentity(known, ourClusterId);
+        String tooOld = ClusterVersion.findProblem(version, state.clusterVersion());
+        if (tooOld != null) {
+            throw new PlacementDriverException.VersionMismatch("this store " + tooOld);
+        }
         if (known == null && state.stores().size() >= RequestLimits.MAX_STORES) {
             throw new PlacementDriverException.InvalidRequest(
                     "the cluster has %d stores, which is the maximum; unregister unused stores with store remove"
@@ -144,7 +154,8 @@ record StoreRegistration(
                                 incarnation,
                                 logPosition)
                         .withLabels(labels)
-                        .withPdCandidate(pdCandidate);
+                        .withPdCandidate(pdCandidate)
+                        .withVersion(version);
         if (owner != null) {
             StoreRecord displaced =
                     owner.displaced(

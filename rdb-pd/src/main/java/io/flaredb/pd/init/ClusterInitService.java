@@ -84,6 +84,7 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
         long memberClusterId = pd.clusterId();
         return GetNodeInfoResponse.newBuilder()
                 .setNodeId(nodeId)
+                .setVersion(pd.options().version())
                 .setClusterId(memberClusterId != 0 ? memberClusterId : storeClusterId.getAsLong())
                 .setAddress(address.advertised().toString())
                 .addAllJoin(join.stream().map(HostAndPort::toString).toList())
@@ -144,7 +145,12 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
         if (problem != null) {
             throw failure(Status.FAILED_PRECONDITION, problem);
         }
-        return create(request, nodes);
+        int version =
+                survey.nodes().stream()
+                        .mapToInt(node -> ClusterVersion.supportedBy(node.getVersion()))
+                        .min()
+                        .orElseThrow();
+        return create(request, nodes, version);
     }
 
     private static void validate(InitClusterRequest request) {
@@ -198,7 +204,8 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
         return response;
     }
 
-    private synchronized InitClusterResponse create(InitClusterRequest request, int nodes) {
+    private synchronized InitClusterResponse create(
+            InitClusterRequest request, int nodes, int version) {
         if (closed) {
             throw failure(Status.ABORTED, "node " + address.advertised() + " is shutting down");
         }
@@ -219,7 +226,7 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
                 FIRST_MEMBER_ID,
                 Stream.concat(
                                 Stream.of(MetadataCodec.config(config)),
-                                MetadataCodec.clusterVersion(ClusterVersion.LATEST).stream())
+                                MetadataCodec.clusterVersion(version).stream())
                         .toList());
         LOG.info("created cluster {}", request.getClusterId());
         return InitClusterResponse.newBuilder().setNodes(nodes).build();

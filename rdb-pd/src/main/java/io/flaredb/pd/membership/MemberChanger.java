@@ -1,11 +1,13 @@
 package io.flaredb.pd.membership;
 
 import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.driver.VersionUpgrade;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.replication.LeaderTerm;
 import io.flaredb.pd.replication.PdNode;
+import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.pd.CreateMemberRequest;
 import io.flaredb.proto.pd.CreateMemberResponse;
 import io.flaredb.proto.pd.PdMember;
@@ -21,6 +23,7 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.OneShotCall;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.Status;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -31,6 +34,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -103,6 +107,50 @@ final class MemberChanger {
         return statuses;
     }
 
+    /** Like {@link #survey}, but also probes every member for its release. */
+    List<PdMemberStatus> surveyWithVersions() {
+        Supplier<Map<Long, NodeVersion>> probes = probeVersions();
+        List<PdMemberStatus> statuses = survey();
+        Map<Long, NodeVersion> versions = probes.get();
+        return statuses.stream()
+                .map(status -> {
+                    NodeVersion version = versions.get(status.getMember().getId());
+                    return version == null
+                            ? status
+                            : status.toBuilder().setVersion(version).build();
+                })
+                .toList();
+    }
+
+    /** Raises the cluster version if all stores and members support a higher one. */
+    void raiseClusterVersion() {
+        new VersionUpgrade(term.metadata(), node.options().version())
+                .attempt(() -> probeVersions().get());
+    }
+
+    /**
+     * Starts the probes. The supplier waits for them, and omits the members that do not respond.
+     */
+    private Supplier<Map<Long, NodeVersion>> probeVersions() {
+        Map<Long, OneShotCall<ProbeMemberResponse>> probes = new HashMap<>();
+        for (PdMember member : members().members()) {
+            if (member.getId() != node.memberId() && !member.getAddress().isEmpty()) {
+                probes.put(member.getId(), prober.start(member.getAddress()));
+            }
+        }
+        return () -> {
+            Map<Long, NodeVersion> versions =
+                    new HashMap<>(Map.of(node.memberId(), node.options().version()));
+            probes.forEach((id, probe) -> {
+                ProbeMemberResponse response = probe.await();
+                if (response != null && prober.isMember(response, id)) {
+                    versions.put(id, response.getVersion());
+                }
+            });
+            return versions;
+        };
+    }
+
     private void diagnose(
             PdMemberStatus.Builder status, @Nullable OneShotCall<ProbeMemberResponse> probe) {
         status.setState(PdMemberState.PD_MEMBER_STATE_UNREACHABLE);
@@ -135,9 +183,10 @@ final class MemberChanger {
      * @throws PlacementDriverException.MembershipRejected if the voters have not changed
      */
     PdMember add(String address) {
-        long id = probeNewMember(address).getMemberId();
+        ProbeMemberResponse process = probeNewMember(address);
+        long id = process.getMemberId();
         if (id == 0) {
-            id = create(address);
+            id = create(address, process.getVersion());
         }
         if (!voters().contains(id)) {
             promote(id, address);
@@ -178,7 +227,16 @@ final class MemberChanger {
                     "it has the data of %s, which was removed; start it with an empty data directory"
                             .formatted(name(response.getMemberId())));
         }
+        requireSupported(address, response.getVersion());
         return response;
+    }
+
+    private void requireSupported(String address, NodeVersion version) {
+        String tooOld =
+                ClusterVersion.findProblem(version, term.metadata().current().clusterVersion());
+        if (tooOld != null) {
+            throw cannotAdd(address, "it " + tooOld);
+        }
     }
 
     /**
@@ -193,7 +251,7 @@ final class MemberChanger {
     }
 
     /** Allocates an ID and initializes the process with it. */
-    private long create(String address) {
+    private long create(String address, NodeVersion version) {
         for (PdMember member : members().members()) {
             if (!member.getAddress().equals(address)) {
                 continue;
@@ -214,7 +272,11 @@ final class MemberChanger {
                     "PD has the maximum of %d members; remove one first".formatted(MAX_MEMBERS));
         }
         long id = members().nextId();
-        changeList(list -> list.with(id, address));
+        changeList(list -> {
+            requireSupported(
+                    address, version); // The cluster version may have risen since the probe.
+            return list.with(id, address);
+        });
         OneShotCall<CreateMemberResponse> call =
                 OneShotCall.start(
                         HostAndPort.parse(address),

@@ -69,12 +69,14 @@ final class MemberMaintainer {
     }
 
     /**
-     * Records the new addresses of members, and adds or removes at most one voter.
+     * Records the new addresses of members, raises the cluster version if possible, and adds or
+     * removes at most one voter.
      *
      * @return whether the voters have changed
      */
     boolean run(Map<Long, String> movedMembers) {
         movedMembers.forEach(changer::recordAddress);
+        changer.raiseClusterVersion();
         List<PdMemberStatus> members = changer.survey();
         track(joiningSince, members, Set.of(PdMemberState.PD_MEMBER_STATE_JOINING));
         track(wipedSince, members, Set.of(PdMemberState.PD_MEMBER_STATE_WIPED));

@@ -120,7 +120,7 @@ public final class MembershipManager implements AutoCloseable {
         LeaderTerm term = node.leaderTerm();
         return ListMembersResponse.newBuilder()
                 .setClusterId(node.clusterId())
-                .addAllMembers(new MemberChanger(node, term).survey())
+                .addAllMembers(new MemberChanger(node, term).surveyWithVersions())
                 .build();
     }
 
@@ -173,6 +173,7 @@ public final class MembershipManager implements AutoCloseable {
                 ProbeMemberResponse.newBuilder()
                         .setClusterId(info.getClusterId())
                         .setMemberId(node.memberId())
+                        .setVersion(node.options().version())
                         .setAddress(node.advertisedAddress())
                         .addAllMembers(info.getMembersList());
         if (request.hasSender()

@@ -43,7 +43,7 @@ import org.jspecify.annotations.Nullable;
  * "region/" [u64 region id]  pdpb.RegionRoute: region, leader and term only
  * "step/" [u64 region id]    pdpb.ScheduledStep: the region's step in flight
  * "store/" [u64 store id]    [16 bytes uuid][pdpb.StoreStatus: store, last heartbeat, stats,
- *                            replaced_by, incarnation, labels, lifecycle]
+ *                            replaced_by, incarnation, labels, lifecycle, version]
  * "tso-bound"                [u64 timestamp]: the high-water mark; all allocated timestamps
  *                            are below it
  * </pre>
@@ -153,6 +153,7 @@ public final class MetadataCodec {
                         .putAllLabels(store.labels())
                         .setLifecycle(store.lifecycle())
                         .setPdCandidate(store.pdCandidate())
+                        .setVersion(store.version())
                         .build()
                         .toByteArray();
         byte[] value =
@@ -356,7 +357,8 @@ public final class MetadataCodec {
                 status.getIncarnation(),
                 Collections.unmodifiableMap(new TreeMap<>(status.getLabelsMap())),
                 status.getLifecycle(),
-                status.getPdCandidate());
+                status.getPdCandidate(),
+                status.getVersion());
     }
 
     /**

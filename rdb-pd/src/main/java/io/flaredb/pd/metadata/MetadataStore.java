@@ -104,7 +104,8 @@ public final class MetadataStore implements HighWaterMarkStore {
                     .addStoresBuilder()
                     .setStore(store.descriptor())
                     .setReplacedBy(store.replacedBy())
-                    .setLifecycle(store.lifecycle());
+                    .setLifecycle(store.lifecycle())
+                    .setVersion(store.version());
         }
         return checkpoint.build();
     }

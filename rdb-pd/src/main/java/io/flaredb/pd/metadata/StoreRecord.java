@@ -1,6 +1,7 @@
 package io.flaredb.pd.metadata;
 
 import io.flaredb.proto.label.StoreLabels;
+import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.Store;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreStats;
@@ -23,6 +24,7 @@ import java.util.UUID;
  * @param lifecycle whether the store is being decommissioned
  * @param pdCandidate whether the process that registered last can also run a member of the
  *     placement driver
+ * @param version the release of the process that registered last
  */
 public record StoreRecord(
         long id,
@@ -34,7 +36,8 @@ public record StoreRecord(
         long incarnation,
         Map<String, String> labels,
         StoreLifecycle lifecycle,
-        boolean pdCandidate) {
+        boolean pdCandidate,
+        NodeVersion version) {
 
     /** Creates the record of a new store. */
     public StoreRecord(long id, UUID uuid, String address, long lastHeartbeatMillis) {
@@ -48,7 +51,8 @@ public record StoreRecord(
                 0,
                 Map.of(),
                 StoreLifecycle.STORE_LIFECYCLE_ACTIVE,
-                false);
+                false,
+                NodeVersion.getDefaultInstance());
     }
 
     /**
@@ -72,7 +76,8 @@ public record StoreRecord(
                 newIncarnation,
                 labels,
                 lifecycle,
-                pdCandidate);
+                pdCandidate,
+                version);
     }
 
     /**
@@ -105,7 +110,8 @@ public record StoreRecord(
                 incarnation,
                 labels,
                 lifecycle,
-                pdCandidate);
+                pdCandidate,
+                version);
     }
 
     /**
@@ -122,7 +128,8 @@ public record StoreRecord(
                 incarnation,
                 labels,
                 lifecycle,
-                pdCandidate);
+                pdCandidate,
+                version);
     }
 
     public StoreRecord withLabels(Map<String, String> newLabels) {
@@ -136,7 +143,8 @@ public record StoreRecord(
                 incarnation,
                 newLabels,
                 lifecycle,
-                pdCandidate);
+                pdCandidate,
+                version);
     }
 
     public StoreRecord withLifecycle(StoreLifecycle newLifecycle) {
@@ -150,7 +158,8 @@ public record StoreRecord(
                 incarnation,
                 labels,
                 newLifecycle,
-                pdCandidate);
+                pdCandidate,
+                version);
     }
 
     public StoreRecord withPdCandidate(boolean candidate) {
@@ -164,7 +173,23 @@ public record StoreRecord(
                 incarnation,
                 labels,
                 lifecycle,
-                candidate);
+                candidate,
+                version);
+    }
+
+    public StoreRecord withVersion(NodeVersion newVersion) {
+        return new StoreRecord(
+                id,
+                uuid,
+                address,
+                lastHeartbeatMillis,
+                stats,
+                replacedBy,
+                incarnation,
+                labels,
+                lifecycle,
+                pdCandidate,
+                newVersion);
     }
 
     /** Returns whether the store is neither decommissioning nor decommissioned. */

@@ -17,6 +17,7 @@ import io.flaredb.proto.recovery.StoreCheckpointGrpc;
 import io.flaredb.proto.recovery.StoreReport;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.OneShotCall;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -130,6 +131,12 @@ public final class PdRebuildService extends PdRecoveryGrpc.PdRecoveryImplBase {
             throw RebuildPlan.rejected(
                     "the PD member at %s belongs to another cluster or to a later generation than the stores; run the recovery on another node"
                             .formatted(node.advertisedAddress()));
+        }
+        String tooOld =
+                ClusterVersion.findProblem(
+                        node.options().version(), plan.checkpoint().getClusterVersion());
+        if (tooOld != null) {
+            throw RebuildPlan.rejected("the server at " + node.advertisedAddress() + " " + tooOld);
         }
         if (request.getConfirm()) {
             var _ = fence(plan, reports, /* dryRun= */ true);

@@ -461,7 +461,11 @@ final class RebuildPlan {
             if (status.getReplacedBy() != 0) {
                 store = store.displaced(status.getReplacedBy());
             }
-            records.add(MetadataCodec.store(store.withLifecycle(status.getLifecycle())));
+            records.add(
+                    MetadataCodec.store(
+                            store.withLifecycle(status.getLifecycle())
+                                    .withVersion(
+                                            own == null ? status.getVersion() : own.getVersion())));
         });
         return records;
     }

@@ -174,14 +174,19 @@ public final class PdNode implements AutoCloseable {
         createCluster(List.of());
     }
 
-    /** Creates a cluster with a random ID; see {@link #createCluster(long, long, List)}. */
+    /**
+     * Creates a cluster with a random ID, at the highest version that this member supports; see
+     * {@link #createCluster(long, long, List)}.
+     */
     public void createCluster(List<RawEntry> records) {
         createCluster(
                 new SecureRandom().nextLong(1, Long.MAX_VALUE),
                 FIRST_MEMBER_ID,
                 Stream.concat(
                                 records.stream(),
-                                MetadataCodec.clusterVersion(ClusterVersion.LATEST).stream())
+                                MetadataCodec.clusterVersion(
+                                        ClusterVersion.supportedBy(options.version()))
+                                        .stream())
                         .toList());
     }
 

@@ -5,6 +5,7 @@ import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.BindableService;
 import java.time.Duration;
 import java.util.List;
@@ -40,6 +41,10 @@ public final class PdServices {
                 new LeaderForwarder(
                         node::remoteLeaderAddress,
                         node.options().environment().channelCredentials());
+        ClusterVersion.registerGauge(
+                node.options().environment().meterRegistry(),
+                "pd",
+                () -> node.state().clusterVersion());
         manager.start();
     }
 

@@ -9,6 +9,7 @@ import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.StoreHeartbeatRequest;
 import io.flaredb.rpc.UuidBytes;
+import io.flaredb.rpc.version.ClusterVersion;
 import java.util.UUID;
 import java.util.stream.Stream;
 
@@ -18,6 +19,7 @@ public final class Requests {
 
     public static RegisterStoreRequest register(UUID uuid, String address) {
         return RegisterStoreRequest.newBuilder()
+                .setVersion(ClusterVersion.LOCAL)
                 .setStoreUuid(ByteString.copyFrom(UuidBytes.encode(uuid)))
                 .setAddress(address)
                 .build();

@@ -14,6 +14,7 @@ import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore.Change;
+import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.pd.AddMemberRequest;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.DecommissionStoreRequest;
@@ -29,6 +30,7 @@ import io.flaredb.proto.pd.TransferPdLeaderRequest;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.nio.file.Path;
@@ -234,6 +236,7 @@ class MembershipTest {
         onLeader(stub ->
                 stub.registerStore(
                         RegisterStoreRequest.newBuilder()
+                                .setVersion(ClusterVersion.LOCAL)
                                 .setStoreUuid(ByteString.copyFromUtf8("standalone-store"))
                                 .setAddress("127.0.0.1:1")
                                 .build()));
@@ -276,6 +279,44 @@ class MembershipTest {
         decommission(c);
 
         assertThatThrownBy(() -> decommission(spare)).hasMessageContaining(tooFew);
+    }
+
+    @Test
+    void clusterVersionRisesOnlyAfterTheLastMemberHasBeenUpgraded() {
+        PdOptions upgraded = options;
+        PdOptions old = options.withVersion(NodeVersion.getDefaultInstance());
+        options = old;
+        MemberProcess first = create("a", 0);
+        MemberProcess second = added("b", first);
+        options = upgraded;
+        MemberProcess third = added("c", first);
+        transferTo(third);
+        int firstPort = first.address().port();
+        int secondPort = second.address().port();
+        first.close();
+        first = start("a", firstPort, third);
+        awaitMembers(first, second, third);
+        transferTo(third);
+        MemberChanger changer = new MemberChanger(third.node, third.node.leaderTerm());
+
+        assertThat(list())
+                .extracting(status -> ClusterVersion.supportedBy(status.getVersion()))
+                .containsExactly(
+                        ClusterVersion.LATEST, ClusterVersion.FIRST, ClusterVersion.LATEST);
+        changer.raiseClusterVersion();
+        second.close();
+        changer.raiseClusterVersion();
+        assertThat(third.node.state().clusterVersion())
+                .as("an old or unreachable member prevents the upgrade")
+                .isEqualTo(ClusterVersion.FIRST);
+
+        MemberProcess restarted = start("b", secondPort, third);
+        eventually().until(() -> restarted.node.state().clusterVersion() == ClusterVersion.LATEST);
+
+        options = old;
+        MemberProcess late = start("d", 0, third);
+        assertThatThrownBy(() -> add(late.address()))
+                .hasMessageContaining("it supports only cluster version 1");
     }
 
     private void decommission(MemberProcess process) {
@@ -386,6 +427,7 @@ class MembershipTest {
         return onLeader(stub ->
                         stub.registerStore(
                                 RegisterStoreRequest.newBuilder()
+                                        .setVersion(ClusterVersion.LOCAL)
                                         .setStoreUuid(
                                                 ByteString.copyFromUtf8(
                                                         "%016d"

@@ -42,6 +42,15 @@ class RebuildPlanTest {
     }
 
     @Test
+    void keepsTheHighestClusterVersionThatAStoreHasLearned() {
+        StoreReport behind = report(1, checkpoint(9, 1, 2, 3), ALL);
+        StoreReport upgraded = report(2, THREE_STORES.toBuilder().setClusterVersion(2).build());
+
+        assertThat(state(plan(Set.of(3L), behind, upgraded)).clusterVersion()).isEqualTo(2);
+        assertThat(state(plan(Set.of(2L, 3L), behind)).clusterVersion()).isEqualTo(1);
+    }
+
+    @Test
     void timestampsStartAboveEveryBoundEveryClockAndTheFloor() {
         long high = TimestampLayout.firstOf(1L << 42);
         StoreReport plain = report(1, THREE_STORES, ALL);

@@ -1,7 +1,13 @@
 package io.flaredb.rpc.version;
 
+import io.flaredb.proto.meta.NodeVersion;
+import io.micrometer.core.instrument.Gauge;
+import io.micrometer.core.instrument.MeterRegistry;
 import java.util.Arrays;
+import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.IntSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The highest cluster version that a store has learned. The placement driver raises the cluster
@@ -18,7 +24,42 @@ public final class ClusterVersion {
                     .max()
                     .orElse(FIRST);
 
+    /** The version of this process. Its software is empty unless it runs from the packaged jars. */
+    public static final NodeVersion LOCAL =
+            NodeVersion.newBuilder()
+                    .setSoftware(
+                            Objects.requireNonNullElse(
+                                    ClusterVersion.class.getPackage().getImplementationVersion(),
+                                    ""))
+                    .setMaxClusterVersion(LATEST)
+                    .build();
+
     private final AtomicInteger version = new AtomicInteger(FIRST);
+
+    /** Returns the highest cluster version that a node supports. */
+    public static int supportedBy(NodeVersion node) {
+        return Math.max(FIRST, node.getMaxClusterVersion());
+    }
+
+    /**
+     * Returns why a node cannot join a cluster, as the rest of a sentence about the node, or null
+     * if it can.
+     */
+    public static @Nullable String findProblem(NodeVersion node, int clusterVersion) {
+        return supportedBy(node) >= clusterVersion
+                ? null
+                : "supports only cluster version %d, but the cluster version is %d and cannot be lowered; run a newer release"
+                        .formatted(supportedBy(node), clusterVersion);
+    }
+
+    /** Registers the gauge of the version that a component, "store" or "pd", knows. */
+    public static void registerGauge(
+            MeterRegistry registry, String component, IntSupplier version) {
+        Gauge.builder("flaredb.cluster.version", version::getAsInt)
+                .description("The cluster version that this process has learned")
+                .tag("component", component)
+                .register(registry);
+    }
 
     public int get() {
         return version.get();
@@ -28,8 +69,8 @@ public final class ClusterVersion {
         return feature.isEnabledAt(version.get());
     }
 
-    /** Raises the version, and returns whether it was lower. */
-    public boolean raiseTo(int reported) {
-        return version.getAndAccumulate(reported, Math::max) < reported;
+    /** Raises the version. A lower value has no effect. */
+    public void raiseTo(int reported) {
+        version.accumulateAndGet(reported, Math::max);
     }
 }

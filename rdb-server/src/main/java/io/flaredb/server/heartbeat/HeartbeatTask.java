@@ -12,6 +12,7 @@ import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.raft.GroupState;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.placement.StoreAddressCache;
@@ -64,6 +65,7 @@ public final class HeartbeatTask implements Runnable {
     private final TimeSource clock;
     private final StoreIdentity self;
     private final long incarnation;
+    private final ClusterVersion clusterVersion;
     private final String address;
     private final StorageEngine engine;
     private final PdClient pd;
@@ -105,6 +107,7 @@ public final class HeartbeatTask implements Runnable {
     public HeartbeatTask(
             StoreIdentity self,
             long incarnation,
+            ClusterVersion clusterVersion,
             String address,
             StorageEngine engine,
             PdClient pd,
@@ -123,6 +126,7 @@ public final class HeartbeatTask implements Runnable {
         this.lastMaintenanceNanos = clock.nanoTime() - MAINTENANCE_INTERVAL_NANOS;
         this.self = self;
         this.incarnation = incarnation;
+        this.clusterVersion = clusterVersion;
         this.address = address;
         this.engine = engine;
         this.pd = pd;
@@ -225,6 +229,7 @@ public final class HeartbeatTask implements Runnable {
                         .setClusterId(self.clusterId())
                         .setStoreId(self.storeId())
                         .setAddress(address)
+                        .setVersion(ClusterVersion.LOCAL)
                         .setStalled(isStalled.getAsBoolean())
                         .setIncarnation(incarnation)
                         .addAllLeaderlessRegionIds(leaderlessRegionIds())
@@ -256,6 +261,7 @@ public final class HeartbeatTask implements Runnable {
         try {
             StoreHeartbeatResponse response = pd.storeHeartbeat(heartbeat);
             checkNotRolledBack(response.getLogPosition());
+            clusterVersion.raiseTo(response.getClusterVersion());
             confChanges.setConfiguredReplicas(response.getReplicas());
             verifier.setDecommissioning(
                     response.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_ACTIVE);

@@ -10,6 +10,7 @@ import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.MethodDescriptor;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -44,6 +45,7 @@ public final class PdRpcTarget extends RpcTarget {
             long storeId =
                     stub.registerStore(
                                     RegisterStoreRequest.newBuilder()
+                                            .setVersion(ClusterVersion.LOCAL)
                                             .setStoreUuid(STORE_UUID)
                                             .setAddress("127.0.0.1:1")
                                             .setIncarnation(1)

@@ -1,0 +1,104 @@
+package io.flaredb.pd.driver;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.pd.PdOptions;
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.replication.PdNode;
+import io.flaredb.proto.meta.NodeVersion;
+import io.flaredb.proto.pd.RegisterStoreResponse;
+import io.flaredb.rpc.version.ClusterFeature;
+import io.flaredb.rpc.version.ClusterVersion;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.UUID;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class VersionUpgradeTest {
+    private static final NodeVersion OLD = NodeVersion.getDefaultInstance();
+    private static final NodeVersion NEW = ClusterVersion.LOCAL;
+
+    @TempDir Path directory;
+
+    private PdNode open(NodeVersion version) {
+        return PdNode.openInProcess(directory, PdOptions.defaults().withVersion(version), _ -> {});
+    }
+
+    private static RegisterStoreResponse register(PdNode pd, int store, NodeVersion version) {
+        return pd.leader()
+                .registerStore(
+                        Requests.register(new UUID(0, store), "host:" + store).toBuilder()
+                                .setVersion(version)
+                                .build());
+    }
+
+    @Test
+    void versionRisesWithTheLastStoreAndThenRejectsOldStoresPermanently() {
+        try (PdNode pd = open(OLD)) {
+            register(pd, 1, OLD);
+            register(pd, 2, OLD);
+        }
+        try (PdNode pd = open(NEW)) {
+            assertThat(register(pd, 1, NEW).getClusterVersion()).isEqualTo(1);
+            assertThatThrownBy(() -> pd.state().require(ClusterFeature.USERS_AND_ROLES))
+                    .hasMessageContaining("cannot use users and roles at cluster version 1");
+
+            register(pd, 1, OLD); // A rollback is still possible.
+            assertThat(register(pd, 2, NEW).getClusterVersion()).isEqualTo(1);
+            assertThat(register(pd, 1, NEW).getClusterVersion()).isEqualTo(ClusterVersion.LATEST);
+        }
+        try (PdNode pd = open(NEW)) {
+            pd.state().require(ClusterFeature.USERS_AND_ROLES);
+            assertThat(pd.leader().checkpoint().getClusterVersion())
+                    .isEqualTo(ClusterVersion.LATEST);
+            assertThat(pd.leader().store(1).getVersion()).isEqualTo(NEW);
+            for (int store : new int[] {1, 3}) {
+                assertThatThrownBy(() -> register(pd, store, OLD))
+                        .isInstanceOf(PlacementDriverException.VersionMismatch.class)
+                        .hasMessageContaining("supports only cluster version 1");
+            }
+        }
+    }
+
+    @Test
+    void heartbeatSuppliesTheVersionThatAnOldLeaderHasNotStored() {
+        try (PdNode pd = open(OLD)) {
+            register(pd, 1, OLD);
+        }
+        try (PdNode pd = open(NEW)) {
+            var heartbeat =
+                    Requests.heartbeat(pd.clusterId(), 1).toBuilder().setVersion(NEW).build();
+            pd.leader().storeHeartbeat(heartbeat);
+            new VersionUpgrade(pd.leaderTerm().metadata(), NEW)
+                    .attempt(() -> Map.of(pd.memberId(), NEW));
+
+            assertThat(pd.leader().storeHeartbeat(heartbeat).getClusterVersion())
+                    .isEqualTo(ClusterVersion.LATEST);
+        }
+    }
+
+    @Test
+    void oldStoreThatRegistersWhileTheMembersAreProbedPreventsTheUpgrade() {
+        open(OLD).close();
+        try (PdNode pd = open(NEW)) {
+            new VersionUpgrade(pd.leaderTerm().metadata(), NEW)
+                    .attempt(() -> {
+                        register(pd, 1, OLD);
+                        return Map.of(pd.memberId(), NEW);
+                    });
+
+            assertThat(pd.state().clusterVersion()).isEqualTo(1);
+        }
+    }
+
+    @Test
+    void memberRejectsMetadataOfALaterVersion() {
+        var later = MetadataCodec.clusterVersion(ClusterVersion.LATEST + 1).getFirst();
+
+        assertThatThrownBy(() -> new MetadataCodec.StateBuilder().add(later))
+                .hasMessageContaining("run a newer release");
+    }
+}
