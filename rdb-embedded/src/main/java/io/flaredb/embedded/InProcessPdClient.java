@@ -77,6 +77,7 @@ record InProcessPdClient(PlacementDriver driver) implements PdClient {
                         PlacementDriverException.VersionMismatch _,
                         PlacementDriverException.MembershipRejected _,
                         PlacementDriverException.RecoveryRejected _,
+                        PlacementDriverException.PolicyRejected _,
                         PlacementDriverException.BootstrapMismatch _,
                         PlacementDriverException.NotFound _ ->
                         PdException.rejected(message, e);

@@ -91,7 +91,16 @@ public abstract sealed class PlacementDriverException extends RuntimeException {
         }
     }
 
-    /** The store or region does not exist. */
+    /** A name in the access policy is taken, or the policy is full. Nothing was changed. */
+    public static final class PolicyRejected extends PlacementDriverException {
+        private static final long serialVersionUID = 1L;
+
+        public PolicyRejected(String message) {
+            super(message, null);
+        }
+    }
+
+    /** The store, region, user, role, grant or token does not exist. */
     public static final class NotFound extends PlacementDriverException {
         private static final long serialVersionUID = 1L;
 

@@ -10,10 +10,13 @@ import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RegisterStoreResponse;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.EventLoops;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.UuidBytes;
+import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
+import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
@@ -69,6 +72,7 @@ public final class StoreNode implements AutoCloseable {
     private final WriteAdmission writeAdmission;
     private final RegionRouter router;
     private final KvHandler handler;
+    private final PolicyFile policy;
     private final ClusterVersion clusterVersion = new ClusterVersion();
 
     /**
@@ -97,6 +101,16 @@ public final class StoreNode implements AutoCloseable {
         this.onFatal = onFatal;
         ClusterVersion.registerGauge(
                 options.environment().meterRegistry(), "store", clusterVersion::get);
+        this.policy =
+                new PolicyFile(
+                        dataDir,
+                        identity.clusterId(),
+                        engine::checkDirectoryNotReplaced,
+                        options.environment().accessControl());
+        if (options.environment().meterRegistry() != ServerEnvironment.NO_METRICS) {
+            PolicyReceiver.registerGauge(
+                    options.environment().meterRegistry(), "store", policy::revision);
+        }
         this.readPool = new ReadPool(options.readLimits());
         this.writeAdmission = new WriteAdmission(engine);
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);
@@ -185,6 +199,7 @@ public final class StoreNode implements AutoCloseable {
             engine.writeIdentity(joined); // last, so that an interrupted join is retried
             identity = joined;
         }
+        policy.update(joined.clusterId(), registered.getPolicy());
         runtime =
                 StoreRuntime.of(
                         dataDir,
@@ -193,6 +208,7 @@ public final class StoreNode implements AutoCloseable {
                         joined,
                         incarnation,
                         clusterVersion,
+                        policy,
                         pd,
                         options,
                         this::fail);
@@ -375,6 +391,11 @@ public final class StoreNode implements AutoCloseable {
         return clusterVersion;
     }
 
+    /** Returns the store's copy of the users and roles. */
+    public PolicyFile policy() {
+        return policy;
+    }
+
     /** Returns the handler for key-value requests. */
     public KvHandler handler() {
         return handler;
@@ -448,6 +469,7 @@ public final class StoreNode implements AutoCloseable {
         if (current != null) {
             current.close();
         }
+        policy.close();
         engine.close();
         readPool.close();
     }

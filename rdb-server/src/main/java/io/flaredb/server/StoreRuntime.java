@@ -4,6 +4,7 @@ import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.heartbeat.HeartbeatScheduler;
 import io.flaredb.server.heartbeat.HeartbeatTask;
@@ -57,6 +58,7 @@ record StoreRuntime(
             StoreIdentity self,
             long incarnation,
             ClusterVersion clusterVersion,
+            PolicyFile policy,
             PdClient pd,
             StoreOptions options,
             Consumer<Throwable> onFatal) {
@@ -110,6 +112,7 @@ record StoreRuntime(
                         clusterVersion,
                         address,
                         engine,
+                        policy,
                         pd,
                         addresses,
                         regions,

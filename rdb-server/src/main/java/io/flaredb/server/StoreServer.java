@@ -10,6 +10,7 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.server.checkpoint.CheckpointFile;
 import io.flaredb.server.checkpoint.CheckpointService;
 import io.flaredb.server.placement.GrpcPdClient;
@@ -127,8 +128,12 @@ public final class StoreServer implements AutoCloseable {
         node.clusterVersion().raiseTo(checkpoints.latest().getClusterVersion());
         pd.onCheckpoint(checkpoints::update);
         server.add(
+                new PolicyReceiver(
+                        () -> node.assignedIdentity().clusterId(), node.policy()::install));
+        server.add(
                 new CheckpointService(
                         checkpoints,
+                        node.policy(),
                         pd,
                         () -> node.identity().clusterId(),
                         () -> node.registration(address().toString()).build(),

@@ -11,9 +11,12 @@ import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.pd.policy.PolicyAdmin;
+import io.flaredb.pd.policy.PolicyPusher;
 import io.flaredb.pd.tso.TimestampOracle;
 import io.flaredb.pd.tso.TimestampRateLimiter;
 import io.flaredb.pd.unsafe.RecoveryCoordinator;
+import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
@@ -78,6 +81,8 @@ public final class PlacementDriver implements AutoCloseable {
     private final ClusterBootstrap bootstrap;
     private final StepCoordinator steps;
     private final SchedulingAdmin scheduling;
+    private final PolicyAdmin policyAdmin;
+    private final PolicyPusher policyPusher;
     private final TimestampOracle oracle;
     private final TimestampRateLimiter timestampLimiter;
     private final RouteDisputes disputes;
@@ -106,6 +111,12 @@ public final class PlacementDriver implements AutoCloseable {
                         this::allocatePeerId,
                         environment.clock());
         this.scheduling = new SchedulingAdmin(state, steps, options.maxStoreDownTime());
+        this.policyAdmin =
+                new PolicyAdmin(
+                        state, this::requireCluster, environment.clock()::currentTimeMillis);
+        this.policyPusher =
+                new PolicyPusher(
+                        clusterId, state, environment.channelCredentials(), liveness::isDown);
         this.oracle = oracle;
         this.upgrade = new VersionUpgrade(state, options.version());
         this.timestampLimiter = new TimestampRateLimiter(environment.clock()::nanoTime);
@@ -199,6 +210,7 @@ public final class PlacementDriver implements AutoCloseable {
         return RegisterStoreResponse.newBuilder()
                 .setClusterId(clusterId)
                 .setStoreId(store.id())
+                .setPolicy(state.policy())
                 .setClusterVersion(state.current().clusterVersion())
                 .build();
     }
@@ -280,6 +292,10 @@ public final class PlacementDriver implements AutoCloseable {
                         .setReplicas(after.config().getReplicas())
                         .setLifecycle(store.lifecycle())
                         .setClusterVersion(after.clusterVersion());
+        AccessPolicy policy = state.policy();
+        if (policy.getRevision() > request.getPolicyRevision()) {
+            response.setPolicy(policy);
+        }
         recovery.addInstructions(request.getStoreId(), response);
         return response.build();
     }
@@ -335,6 +351,16 @@ public final class PlacementDriver implements AutoCloseable {
         }
         disputes.confirm(route.getRegion().getId());
         return steps.onHeartbeat(request);
+    }
+
+    /** Returns the operations on users and roles. */
+    public PolicyAdmin policyAdmin() {
+        return policyAdmin;
+    }
+
+    /** Returns the component that sends a changed access policy to the other processes. */
+    public PolicyPusher policyPusher() {
+        return policyPusher;
     }
 
     /** Returns the operations that control the schedulers. */

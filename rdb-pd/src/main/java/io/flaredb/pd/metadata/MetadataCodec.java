@@ -3,6 +3,7 @@ package io.flaredb.pd.metadata;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.RegionRecovery;
@@ -34,6 +35,7 @@ import org.jspecify.annotations.Nullable;
  * key                        value
  * -------------------------  ---------------------------------------------------------------
  * "cluster-version"          [u64 version]; absent at version 1, whose releases reject this key
+ * "access-policy"            [u32 n] n x [u64 request id][authpb.AccessPolicy]
  * "config"                   pdpb.ClusterConfig; if absent, replicas is derived from the regions
  * "lost-stores"              [u64 highest version base] n x [u64 id of a banned store]
  * "members"                  [u64 next member id][pdpb.GetClusterInfoResponse: members only]
@@ -56,6 +58,7 @@ public final class MetadataCodec {
     private static final Bytes MEMBERS = Bytes.utf8("members");
     private static final Bytes LEGACY_BOOTSTRAP = Bytes.utf8("bootstrap");
     private static final Bytes CLUSTER_VERSION = Bytes.utf8("cluster-version");
+    private static final Bytes ACCESS_POLICY = Bytes.utf8("access-policy");
     private static final Bytes CONFIG = Bytes.utf8("config");
     private static final Bytes NEXT_PEER_ID = Bytes.utf8("next-peer-id");
     private static final Bytes NEXT_STORE_ID = Bytes.utf8("next-store-id");
@@ -102,6 +105,16 @@ public final class MetadataCodec {
         return version <= ClusterVersion.FIRST
                 ? List.of()
                 : List.of(new RawEntry(CLUSTER_VERSION, u64(version)));
+    }
+
+    public static RawEntry accessPolicy(PolicyState state) {
+        byte[] policy = state.policy().toByteArray();
+        int count = state.requestIds().size();
+        ByteBuffer value =
+                ByteBuffer.allocate(Integer.BYTES + count * Long.BYTES + policy.length)
+                        .putInt(count);
+        state.requestIds().forEach(value::putLong);
+        return new RawEntry(ACCESS_POLICY, Bytes.wrap(value.put(policy).array()));
     }
 
     public static RawEntry config(ClusterConfig config) {
@@ -220,6 +233,7 @@ public final class MetadataCodec {
         private long tsoHighWaterMark;
         private int clusterVersion = ClusterVersion.FIRST;
         private MemberList members = MemberList.EMPTY;
+        private PolicyState policy = PolicyState.EMPTY;
 
         /**
          * Adds an entry.
@@ -241,6 +255,8 @@ public final class MetadataCodec {
                 nextPeerId = readU64(key, value);
             } else if (key.equals(CLUSTER_VERSION)) {
                 clusterVersion = readClusterVersion(value);
+            } else if (key.equals(ACCESS_POLICY)) {
+                policy = readPolicy(value);
             } else if (key.equals(CONFIG)) {
                 config = ClusterConfig.parseFrom(value.unsafeArray());
             } else if (startsWith(key, STEP)) {
@@ -278,6 +294,10 @@ public final class MetadataCodec {
             } else if (!key.equals(LEGACY_BOOTSTRAP)) {
                 throw malformed(key, null);
             }
+        }
+
+        public PolicyState policy() {
+            return policy;
         }
 
         public long tsoHighWaterMark() {
@@ -330,6 +350,19 @@ public final class MetadataCodec {
                             .formatted(Long.toUnsignedString(version), ClusterVersion.LATEST));
         }
         return (int) version;
+    }
+
+    private static PolicyState readPolicy(Bytes value) throws InvalidProtocolBufferException {
+        ByteBuffer in = ByteBuffer.wrap(value.unsafeArray());
+        int count = in.remaining() < Integer.BYTES ? -1 : in.getInt();
+        if (count < 0 || count > in.remaining() / Long.BYTES) {
+            throw malformed(ACCESS_POLICY, null);
+        }
+        List<Long> requestIds = new ArrayList<>();
+        while (requestIds.size() < count) {
+            requestIds.add(in.getLong());
+        }
+        return new PolicyState(AccessPolicy.parseFrom(in), requestIds);
     }
 
     private static RecoveryState readLostStores(Bytes value) {

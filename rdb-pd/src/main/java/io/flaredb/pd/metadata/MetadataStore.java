@@ -3,12 +3,14 @@ package io.flaredb.pd.metadata;
 import com.google.common.primitives.UnsignedLongs;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.tso.HighWaterMarkStore;
+import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.connect.PdGeneration;
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.storage.RawEntry;
 import java.util.List;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Function;
+import java.util.function.UnaryOperator;
 
 /**
  * The leader's view of the placement driver's metadata during one term, published as an immutable
@@ -36,6 +38,9 @@ public final class MetadataStore implements HighWaterMarkStore {
     /** Written only while holding the lock. */
     private volatile ClusterState state;
 
+    /** Written only while holding the lock. */
+    private volatile PolicyState policy;
+
     private volatile long highWaterMark;
 
     /**
@@ -46,6 +51,7 @@ public final class MetadataStore implements HighWaterMarkStore {
     public MetadataStore(MetadataLog log, MetadataCodec.StateBuilder committed) {
         this.log = log;
         this.state = committed.build();
+        this.policy = committed.policy();
         this.highWaterMark = committed.tsoHighWaterMark();
     }
 
@@ -75,6 +81,27 @@ public final class MetadataStore implements HighWaterMarkStore {
             }
             state = change.next();
             return change.next();
+        } finally {
+            writeLock.unlock();
+        }
+    }
+
+    /** Returns the latest committed users and roles without blocking. */
+    public AccessPolicy policy() {
+        return policy.policy();
+    }
+
+    /** Like {@link #change}, for the users and roles. Returns the new policy. */
+    public AccessPolicy changePolicy(UnaryOperator<PolicyState> decision) {
+        writeLock.lock();
+        try {
+            log.checkOpen();
+            PolicyState next = decision.apply(policy);
+            if (!next.equals(policy)) {
+                log.commit(List.of(MetadataCodec.accessPolicy(next)));
+                policy = next;
+            }
+            return next.policy();
         } finally {
             writeLock.unlock();
         }

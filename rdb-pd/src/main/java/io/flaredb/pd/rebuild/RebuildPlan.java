@@ -4,9 +4,11 @@ import com.google.common.collect.Maps;
 import com.google.common.primitives.UnsignedLongs;
 import com.google.protobuf.ByteString;
 import io.flaredb.pd.metadata.MetadataCodec;
+import io.flaredb.pd.metadata.PolicyState;
 import io.flaredb.pd.metadata.RecoveryState;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.tso.TimestampLayout;
+import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.connect.PdGeneration;
 import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.proto.meta.Peer;
@@ -357,6 +359,13 @@ final class RebuildPlan {
                                 "no store has reported a part of the key space, although no store is lost; add the missing stores to --stores"));
     }
 
+    private AccessPolicy newestPolicy() {
+        return reports.values().stream()
+                .map(StoreReport::getPolicy)
+                .max(Comparator.comparingLong(AccessPolicy::getRevision))
+                .orElseThrow();
+    }
+
     private List<Long> lostStoreIds() {
         return stores.keySet().stream().filter(id -> !reports.containsKey(id)).toList();
     }
@@ -425,6 +434,18 @@ final class RebuildPlan {
         records.add(MetadataCodec.nextStoreId(checkpoint.getNextStoreId()));
         records.add(MetadataCodec.nextPeerId(checkpoint.getNextPeerId()));
         records.add(MetadataCodec.lostStores(recovery));
+        AccessPolicy policy = newestPolicy();
+        if (policy.getRevision() != 0) {
+            // The new revision supersedes the changes of the old PD that no store has received.
+            long revision =
+                    Math.max(
+                            policy.getRevision() + 1,
+                            checkpoint.getTimestampBound() / TimestampLayout.PER_MILLI);
+            records.add(
+                    MetadataCodec.accessPolicy(
+                            new PolicyState(
+                                    policy.toBuilder().setRevision(revision).build(), List.of())));
+        }
         records.addAll(MetadataCodec.clusterVersion(checkpoint.getClusterVersion()));
         if (checkpoint.getConfig().getReplicas()
                 != 0) { // Otherwise it is derived from the regions.

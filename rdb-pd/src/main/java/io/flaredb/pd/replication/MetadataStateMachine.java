@@ -9,6 +9,7 @@ import io.flaredb.pd.metadata.MetadataCodec.StateBuilder;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
+import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageBatch;
@@ -26,6 +27,7 @@ final class MetadataStateMachine implements StateMachine<Boolean> {
     private final StorageEngine engine;
     private final RegionId group;
     private final MemberAddresses addresses;
+    private final AccessControl accessControl;
 
     @GuardedBy("this")
     private StateBuilder applied;
@@ -34,11 +36,29 @@ final class MetadataStateMachine implements StateMachine<Boolean> {
     @GuardedBy("this")
     private @Nullable ClusterState state;
 
-    MetadataStateMachine(StorageEngine engine, RegionId group, MemberAddresses addresses) {
+    MetadataStateMachine(
+            StorageEngine engine,
+            RegionId group,
+            MemberAddresses addresses,
+            AccessControl accessControl) {
+        this.accessControl = accessControl;
         this.engine = engine;
         this.group = group;
         this.addresses = addresses;
         this.applied = MetadataCodec.load(engine);
+        enforcePolicy();
+    }
+
+    /** Returns the revision of the applied access policy. */
+    synchronized long policyRevision() {
+        return applied.policy().policy().getRevision();
+    }
+
+    /** Without a member list, this member has no metadata yet and does not know the policy. */
+    private synchronized void enforcePolicy() {
+        if (!applied.members().members().isEmpty()) {
+            accessControl.update(applied.policy().policy());
+        }
     }
 
     /** Returns the applied metadata. Any thread may call this method; it does no I/O. */
@@ -84,6 +104,7 @@ final class MetadataStateMachine implements StateMachine<Boolean> {
     private synchronized @Nullable MemberList publish(List<RawEntry> records) {
         MemberList before = applied.members();
         records.forEach(applied::add);
+        enforcePolicy();
         state = null;
         return applied.members().equals(before) ? null : applied.members();
     }
@@ -120,6 +141,7 @@ final class MetadataStateMachine implements StateMachine<Boolean> {
         addresses.update(installed.members());
         synchronized (this) {
             applied = installed;
+            enforcePolicy();
             state = null;
         }
     }

@@ -18,8 +18,10 @@ import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
@@ -97,7 +99,9 @@ public final class PdNode implements AutoCloseable {
         this.options = options;
         this.onFatal = onFatal;
         this.addresses = new MemberAddresses(engine, GROUP);
-        this.machine = new MetadataStateMachine(engine, GROUP, addresses);
+        this.machine =
+                new MetadataStateMachine(
+                        engine, GROUP, addresses, options.environment().accessControl());
     }
 
     /**
@@ -116,6 +120,12 @@ public final class PdNode implements AutoCloseable {
         StorageEngine engine = StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
         try {
             PdNode node = new PdNode(dataDir, engine, options, onFatal);
+            if (options.environment().meterRegistry() != ServerEnvironment.NO_METRICS) {
+                PolicyReceiver.registerGauge(
+                        options.environment().meterRegistry(),
+                        "pd",
+                        () -> node.machine.policyRevision());
+            }
             engine.identity().filter(stored -> stored.storeId() == 0).ifPresent(node::upgrade);
             return node;
         } catch (RuntimeException | Error e) {
@@ -238,7 +248,9 @@ public final class PdNode implements AutoCloseable {
             batch.commit();
         }
         addresses.reset(members);
-        machine = new MetadataStateMachine(engine, GROUP, addresses);
+        machine =
+                new MetadataStateMachine(
+                        engine, GROUP, addresses, options.environment().accessControl());
         engine.writeIdentity(
                 new StoreIdentity(
                         ProcessRole.PLACEMENT_DRIVER, UUID.randomUUID(), clusterId, memberId));
@@ -395,7 +407,9 @@ public final class PdNode implements AutoCloseable {
                     StorageEngine.open(dataDir, STORAGE, ProcessRole.PLACEMENT_DRIVER);
             engine = empty;
             addresses = new MemberAddresses(empty, GROUP);
-            machine = new MetadataStateMachine(empty, GROUP, addresses);
+            machine =
+                    new MetadataStateMachine(
+                            empty, GROUP, addresses, options.environment().accessControl());
             suspended = false;
             LOG.info(
                     "PD member {} has been removed from the cluster; its data is now in {}",

@@ -1,5 +1,6 @@
 package io.flaredb.pd.server;
 
+import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.connect.PdRedirect;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.rpc.HostAndPort;
@@ -49,7 +50,7 @@ final class LeaderForwarder {
         this.credentials = credentials;
     }
 
-    /** Adds forwarding to every method of a service except GetClusterInfo. */
+    /** Adds forwarding to every method of a service except GetClusterInfo and WhoAmI. */
     BindableService wrap(BindableService service) {
         ServerServiceDefinition local = service.bindService();
         var wrapped = ServerServiceDefinition.builder(local.getServiceDescriptor());
@@ -60,7 +61,8 @@ final class LeaderForwarder {
     }
 
     private <Q, R> ServerMethodDefinition<Q, R> wrap(ServerMethodDefinition<Q, R> local) {
-        if (local.getMethodDescriptor().equals(PlacementDriverGrpc.getGetClusterInfoMethod())) {
+        if (local.getMethodDescriptor().equals(PlacementDriverGrpc.getGetClusterInfoMethod())
+                || local.getMethodDescriptor().equals(AuthGrpc.getWhoAmIMethod())) {
             return local;
         }
         ServerCallHandler<Q, R> handler =

@@ -49,7 +49,7 @@ public final class PdServices {
     }
 
     public List<BindableService> all() {
-        return List.of(forwarder.wrap(service), membership);
+        return List.of(forwarder.wrap(service), forwarder.wrap(new AuthService(node)), membership);
     }
 
     /** Makes the server's health service report a member that knows no leader. */

@@ -52,6 +52,7 @@ final class PdStatusMapper {
             case PlacementDriverException.AddressTaken taken -> Status.ALREADY_EXISTS;
             case PlacementDriverException.MembershipRejected _ -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.VersionMismatch _ -> Status.FAILED_PRECONDITION;
+            case PlacementDriverException.PolicyRejected _ -> Status.FAILED_PRECONDITION;
             case PlacementDriverException.NotFound missing -> Status.NOT_FOUND;
             case PlacementDriverException.NotLeader follower -> Status.UNAVAILABLE;
             case PlacementDriverException.Unavailable unavailable -> Status.UNAVAILABLE;

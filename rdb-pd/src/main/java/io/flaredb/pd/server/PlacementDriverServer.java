@@ -12,6 +12,7 @@ import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.rpc.auth.PolicyReceiver;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -129,6 +130,14 @@ public final class PlacementDriverServer implements AutoCloseable {
             AddressVerifier verifier =
                     new AddressVerifier(options.environment().channelCredentials());
             rpc.add(verifier.service());
+            // The member persists the policy when it applies the Raft log.
+            rpc.add(
+                    new PolicyReceiver(
+                            node::clusterId,
+                            push ->
+                                    options.environment()
+                                            .accessControl()
+                                            .update(push.getPolicy())));
             node.verifyNewAddress(verifier, address, join);
             if (createCluster && !node.isInitialized()) {
                 node.createCluster();

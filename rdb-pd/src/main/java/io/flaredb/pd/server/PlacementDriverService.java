@@ -480,6 +480,11 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
 
     /** Runs {@code work}, which must not block, on the confirmed leader. */
     private <T> void respond(StreamObserver<T> observer, Function<PlacementDriver, T> work) {
+        respond(node, observer, work);
+    }
+
+    static <T> void respond(
+            PdNode node, StreamObserver<T> observer, Function<PlacementDriver, T> work) {
         ServerCallStreamObserver<T> call = cancellable(observer);
         var _ =
                 node.confirmLeadership()

@@ -1,22 +1,13 @@
 package io.flaredb.server.checkpoint;
 
-import com.google.protobuf.InvalidProtocolBufferException;
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.TimeSource;
-import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.StorageException;
-import io.flaredb.storage.datadir.DataDirectory;
-import io.flaredb.storage.datadir.UninterruptibleFile;
-import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.zip.CRC32C;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -36,9 +27,8 @@ public final class CheckpointFile implements AutoCloseable {
     /** Log positions change with every write, so they alone cause a save only at this interval. */
     private static final Duration LOG_POSITION_SAVE_INTERVAL = Duration.ofMinutes(1);
 
-    private final Path dataDir;
+    private final ChecksummedFile file;
     private final TimeSource clock;
-    private final Runnable checkDirectory;
     private final AtomicReference<PdCheckpoint> latest;
     private final AtomicBoolean saving = new AtomicBoolean();
     private final LogRateLimiter failureLog = new LogRateLimiter();
@@ -55,39 +45,11 @@ public final class CheckpointFile implements AutoCloseable {
      * @throws StorageException if the file cannot be read or is corrupt
      */
     public CheckpointFile(Path dataDir, Runnable checkDirectory, TimeSource clock) {
-        this.dataDir = dataDir;
+        this.file = new ChecksummedFile(dataDir, NAME, checkDirectory);
         this.clock = clock;
         this.storedNanos = clock.nanoTime();
-        this.checkDirectory = checkDirectory;
-        this.stored = read(dataDir.resolve(NAME));
+        this.stored = file.read(PdCheckpoint.parser(), PdCheckpoint.getDefaultInstance());
         this.latest = new AtomicReference<>(stored);
-    }
-
-    private static PdCheckpoint read(Path file) {
-        if (!Files.exists(file)) {
-            return PdCheckpoint.getDefaultInstance();
-        }
-        try {
-            ByteBuffer content = ByteBuffer.wrap(Files.readAllBytes(file));
-            if (content.remaining() <= Integer.BYTES
-                    || content.getInt() != checksum(content.slice())) {
-                throw new InvalidProtocolBufferException("wrong checksum");
-            }
-            return PdCheckpoint.parseFrom(content);
-        } catch (InvalidProtocolBufferException e) {
-            throw new DataCorruptionException(
-                    file
-                            + " is corrupt; delete it, and the store receives a new one from the placement driver",
-                    e);
-        } catch (IOException e) {
-            throw DataDirectory.unusable(file, e);
-        }
-    }
-
-    private static int checksum(ByteBuffer bytes) {
-        CRC32C crc = new CRC32C();
-        crc.update(bytes);
-        return (int) crc.getValue();
     }
 
     /** Returns the latest checkpoint, which may not be durable yet. Empty if there is none. */
@@ -156,27 +118,7 @@ public final class CheckpointFile implements AutoCloseable {
     }
 
     private void write(PdCheckpoint checkpoint) {
-        checkDirectory.run();
-        byte[] message = checkpoint.toByteArray();
-        ByteBuffer content =
-                ByteBuffer.allocate(Integer.BYTES + message.length)
-                        .putInt(checksum(ByteBuffer.wrap(message)))
-                        .put(message)
-                        .flip();
-        Path temporary = dataDir.resolve(NAME + ".tmp");
-        try {
-            Files.deleteIfExists(temporary);
-            try (UninterruptibleFile file = UninterruptibleFile.open(temporary)) {
-                file.write(content, 0);
-                file.sync();
-            }
-            Files.move(temporary, dataDir.resolve(NAME), StandardCopyOption.ATOMIC_MOVE);
-            try (UninterruptibleFile entries = UninterruptibleFile.openReadOnly(dataDir)) {
-                entries.sync();
-            }
-        } catch (IOException e) {
-            throw DataDirectory.unusable(dataDir, e);
-        }
+        file.write(checkpoint);
         storedNanos = clock.nanoTime();
         stored = checkpoint;
     }

@@ -33,6 +33,7 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
 
     private final Semaphore calls = new Semaphore(MAX_CALLS_IN_FLIGHT);
     private final CheckpointFile checkpoints;
+    private final PolicyFile policy;
     private final GrpcPdClient pd;
     private final PdOutageDetector outages;
     private final LongSupplier clusterId;
@@ -49,12 +50,14 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
      */
     public CheckpointService(
             CheckpointFile checkpoints,
+            PolicyFile policy,
             GrpcPdClient pd,
             LongSupplier clusterId,
             Supplier<RegisterStoreRequest> registration,
             Supplier<List<Region>> regions,
             TimeSource clock) {
         this.checkpoints = checkpoints;
+        this.policy = policy;
         this.pd = pd;
         this.outages = new PdOutageDetector(pd, clock);
         this.clusterId = clusterId;
@@ -85,6 +88,7 @@ public final class CheckpointService extends StoreCheckpointGrpc.StoreCheckpoint
                 .setClusterId(self.getClusterId())
                 .setStore(Store.newBuilder().setId(self.getStoreId()).setAddress(self.getAddress()))
                 .setCheckpoint(checkpoints.latest())
+                .setPolicy(policy.newest())
                 .addAllRegions(regions.get())
                 .setClockMs(clock.currentTimeMillis())
                 .setLogPosition(self.getLogPosition())

@@ -1,6 +1,6 @@
 /**
- * A store's part in rebuilding a lost placement driver: it keeps a checkpoint of the metadata,
- * reports it, and fences the old placement driver.
+ * The placement driver's metadata that a store keeps: a checkpoint and the access policy. To
+ * rebuild a lost placement driver, the store reports both and fences the old one.
  */
 @NullMarked
 package io.flaredb.server.checkpoint;

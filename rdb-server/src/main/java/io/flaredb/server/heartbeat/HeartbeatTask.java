@@ -13,6 +13,7 @@ import io.flaredb.raft.GroupState;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.placement.StoreAddressCache;
@@ -68,6 +69,7 @@ public final class HeartbeatTask implements Runnable {
     private final ClusterVersion clusterVersion;
     private final String address;
     private final StorageEngine engine;
+    private final PolicyFile policy;
     private final PdClient pd;
     private final StoreAddressCache addresses;
     private final PeerRegistry regions;
@@ -110,6 +112,7 @@ public final class HeartbeatTask implements Runnable {
             ClusterVersion clusterVersion,
             String address,
             StorageEngine engine,
+            PolicyFile policy,
             PdClient pd,
             StoreAddressCache addresses,
             PeerRegistry regions,
@@ -129,6 +132,7 @@ public final class HeartbeatTask implements Runnable {
         this.clusterVersion = clusterVersion;
         this.address = address;
         this.engine = engine;
+        this.policy = policy;
         this.pd = pd;
         this.addresses = addresses;
         this.regions = regions;
@@ -232,6 +236,7 @@ public final class HeartbeatTask implements Runnable {
                         .setVersion(ClusterVersion.LOCAL)
                         .setStalled(isStalled.getAsBoolean())
                         .setIncarnation(incarnation)
+                        .setPolicyRevision(policy.revision())
                         .addAllLeaderlessRegionIds(leaderlessRegionIds())
                         .setStats(
                                 StoreStats.newBuilder()
@@ -262,6 +267,7 @@ public final class HeartbeatTask implements Runnable {
             StoreHeartbeatResponse response = pd.storeHeartbeat(heartbeat);
             checkNotRolledBack(response.getLogPosition());
             clusterVersion.raiseTo(response.getClusterVersion());
+            policy.update(self.clusterId(), response.getPolicy());
             confChanges.setConfiguredReplicas(response.getReplicas());
             verifier.setDecommissioning(
                     response.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_ACTIVE);

@@ -1,0 +1,166 @@
+package io.flaredb.pd.policy;
+
+import static io.flaredb.rpc.auth.CallerIdentity.ROOT;
+
+import com.google.protobuf.Message;
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.MetadataStore;
+import io.flaredb.proto.auth.AccessPolicy;
+import io.flaredb.proto.auth.CreateRoleRequest;
+import io.flaredb.proto.auth.CreateTokenRequest;
+import io.flaredb.proto.auth.CreateTokenResponse;
+import io.flaredb.proto.auth.CreateUserRequest;
+import io.flaredb.proto.auth.DeleteRoleRequest;
+import io.flaredb.proto.auth.DeleteUserRequest;
+import io.flaredb.proto.auth.GetPolicyResponse;
+import io.flaredb.proto.auth.GrantPermissionRequest;
+import io.flaredb.proto.auth.GrantRoleRequest;
+import io.flaredb.proto.auth.RevokePermissionRequest;
+import io.flaredb.proto.auth.RevokeRoleRequest;
+import io.flaredb.proto.auth.RevokeTokenRequest;
+import io.flaredb.proto.auth.Token;
+import io.flaredb.proto.auth.User;
+import io.flaredb.rpc.version.ClusterFeature;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.function.Consumer;
+import java.util.function.LongConsumer;
+import java.util.function.LongSupplier;
+
+/**
+ * Serves the requests of the Auth service of authpb.proto during one leader term. A rejected
+ * request throws {@link PlacementDriverException}. Thread-safe.
+ */
+public final class PolicyAdmin {
+    private final MetadataStore metadata;
+    private final LongConsumer requireCluster;
+    private final LongSupplier wallClock;
+
+    private record Edit(long clusterId, long requestId, Consumer<PolicyEditor> action) {}
+
+    /**
+     * Creates the operations of a term.
+     *
+     * @param requireCluster throws if a request's cluster ID is wrong
+     * @param wallClock milliseconds since the Unix epoch
+     */
+    public PolicyAdmin(
+            MetadataStore metadata, LongConsumer requireCluster, LongSupplier wallClock) {
+        this.metadata = metadata;
+        this.requireCluster = requireCluster;
+        this.wallClock = wallClock;
+    }
+
+    /** Returns the committed policy with the user root and without token hashes. Never blocks. */
+    public GetPolicyResponse describe() {
+        AccessPolicy policy = metadata.policy();
+        Map<String, User> users = new TreeMap<>();
+        users.put(ROOT, User.newBuilder().setName(ROOT).build());
+        for (User user : policy.getUsersList()) {
+            User.Builder described = user.toBuilder();
+            described.getTokensBuilderList().forEach(Token.Builder::clearSha256);
+            users.put(user.getName(), described.build());
+        }
+        return GetPolicyResponse.newBuilder()
+                .setPolicy(policy.toBuilder().clearUsers().addAllUsers(users.values()))
+                .build();
+    }
+
+    /**
+     * Applies a change, unless its request ID shows that it has been applied. Blocks until the
+     * change is committed.
+     *
+     * @param request the request of an RPC that changes the policy
+     * @return the current policy
+     */
+    public AccessPolicy change(Message request) {
+        Edit edit = editOf(request);
+        requireCluster.accept(edit.clusterId());
+        return metadata.changePolicy(state -> {
+            metadata.current().require(ClusterFeature.USERS_AND_ROLES);
+            if (state.hasApplied(edit.requestId())) {
+                return state;
+            }
+            PolicyEditor editor = new PolicyEditor(state.policy(), wallClock.getAsLong());
+            edit.action().accept(editor);
+            return state.with(editor.finish(), edit.requestId());
+        });
+    }
+
+    /** Returns the response for a token that {@link #change} has created. */
+    public static CreateTokenResponse describeCreatedToken(AccessPolicy policy, String tokenId) {
+        Token token =
+                policy.getUsersList().stream()
+                        .flatMap(user -> user.getTokensList().stream())
+                        .filter(each -> each.getId().equals(tokenId))
+                        .findFirst()
+                        .orElseThrow(() ->
+                                new PlacementDriverException.PolicyRejected(
+                                        "the token was created, but has already been revoked; create another one"));
+        return CreateTokenResponse.newBuilder().setToken(token.toBuilder().clearSha256()).build();
+    }
+
+    private static Edit editOf(Message request) {
+        return switch (request) {
+            case CreateUserRequest r ->
+                    new Edit(
+                            r.getClusterId(),
+                            r.getRequestId(),
+                            editor -> editor.createUser(r.getUser(), r.getRolesList()));
+            case DeleteUserRequest r ->
+                    new Edit(
+                            r.getClusterId(),
+                            r.getRequestId(),
+                            editor -> editor.deleteUser(r.getUser()));
+            case GrantRoleRequest r ->
+                    new Edit(
+                            r.getClusterId(),
+                            r.getRequestId(),
+                            editor -> editor.grantRole(r.getUser(), r.getRole()));
+            case RevokeRoleRequest r ->
+                    new Edit(
+                            r.getClusterId(),
+                            r.getRequestId(),
+                            editor -> editor.revokeRole(r.getUser(), r.getRole()));
+            case CreateTokenRequest r ->
+                    new Edit(
+                            r.getClusterId(),
+                            r.getRequestId(),
+                            editor ->
+                                    editor.createToken(
+                                            r.getUser(),
+                                            r.getTokenId(),
+                                            r.getSha256(),
+                                            r.getTtlMs()));
+            case RevokeTokenRequest r ->
+                    new Edit(
+                            r.getClusterId(),
+                            r.getRequestId(),
+                            editor -> editor.revokeToken(r.getTokenId()));
+            case CreateRoleRequest r ->
+                    new Edit(
+                            r.getClusterId(),
+                            r.getRequestId(),
+                            editor -> editor.createRole(r.getRole()));
+            case DeleteRoleRequest r ->
+                    new Edit(
+                            r.getClusterId(),
+                            r.getRequestId(),
+                            editor -> editor.deleteRole(r.getRole()));
+            case GrantPermissionRequest r ->
+                    new Edit(
+                            r.getClusterId(),
+                            r.getRequestId(),
+                            editor -> editor.grantPermission(r.getRole(), r.getGrant()));
+            case RevokePermissionRequest r ->
+                    new Edit(
+                            r.getClusterId(),
+                            r.getRequestId(),
+                            editor -> editor.revokePermission(r.getRole(), r.getGrant()));
+            default ->
+                    throw new IllegalArgumentException(
+                            request.getDescriptorForType().getName()
+                                    + " does not change the access policy");
+        };
+    }
+}
