@@ -1,0 +1,304 @@
+package io.flaredb.cli.tls;
+
+import io.flaredb.cert.CertificateAuthority;
+import io.flaredb.cert.CertificateAuthority.Validity;
+import io.flaredb.cert.CertifiedKey;
+import io.flaredb.cli.command.ClientOptions;
+import io.flaredb.cli.command.CommandGroup;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.proto.tls.TlsFileException;
+import io.flaredb.proto.tls.TlsFiles;
+import java.io.IOException;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.FileAlreadyExistsException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
+
+/** Implements {@code flaredb cert}, which creates certificates without connecting to a cluster. */
+@Command(
+        name = "cert",
+        description = "Create the certificates for TLS.",
+        synopsisSubcommandLabel = "COMMAND",
+        subcommands = {
+            CertCommand.CreateCa.class,
+            CertCommand.CreateNode.class,
+            CertCommand.CreateClient.class
+        })
+public final class CertCommand extends CommandGroup {
+    private static final String CA = "ca";
+    private static final String CLIENT_PREFIX = "client.";
+    private static final String NAME = "[A-Za-z0-9][A-Za-z0-9._@-]{0,63}";
+    private static final String NAME_RULE =
+            "use 1 to 64 letters, digits and the characters . _ @ -, starting with a letter or digit";
+
+    record CertificateJson(String certificate, String key, String subject, String expires) {}
+
+    static final class Days extends Converters.Count {
+        Days() {
+            super(36_500);
+        }
+    }
+
+    /** Writes one certificate and its key to the certificate directory. */
+    @Command(
+            sortOptions = false,
+            sortSynopsis = false,
+            parameterListHeading = "%nArguments:%n",
+            optionListHeading = "%nOptions:%n")
+    abstract static class Create implements Callable<Integer> {
+        @Spec CommandSpec spec;
+
+        @Option(
+                names = "--dir",
+                paramLabel = "DIR",
+                defaultValue = "certs",
+                order = 1,
+                description = "Directory of ca.crt, ca.key and the new files. Default: certs.")
+        Path directory;
+
+        @Mixin private ClientOptions options;
+
+        /** Returns the name of the files without the extension. */
+        abstract String fileName();
+
+        abstract CertifiedKey create();
+
+        /** Throws if the existing file must not be replaced. */
+        abstract void checkOverwrite(Path file);
+
+        @Override
+        public final Integer call() {
+            Path certificateFile = directory.resolve(fileName() + ".crt");
+            Path keyFile = directory.resolve(fileName() + ".key");
+            Stream.of(certificateFile, keyFile)
+                    .filter(file -> Files.exists(file, LinkOption.NOFOLLOW_LINKS))
+                    .forEach(this::checkOverwrite);
+            CertifiedKey created = create();
+            try {
+                Files.createDirectories(directory);
+                created.write(certificateFile, keyFile);
+            } catch (IOException e) {
+                throw new CommandException(
+                        ExitCode.FAILED,
+                        "cannot write to directory " + directory + ": " + reason(e));
+            }
+            String expires = created.certificate().getNotAfter().toInstant().toString();
+            Output output = options.output();
+            if (output.isJson()) {
+                output.json(
+                        new CertificateJson(
+                                certificateFile.toString(),
+                                keyFile.toString(),
+                                created.toString(),
+                                expires));
+            } else {
+                output.line(
+                        "created %s and %s, valid until %s"
+                                .formatted(certificateFile, keyFile, expires));
+            }
+            output.finish();
+            return ExitCode.OK.number();
+        }
+
+        private static String reason(IOException failure) {
+            return switch (failure) {
+                case AccessDeniedException _ -> "permission denied";
+                case FileAlreadyExistsException _ -> "it is not a directory";
+                default -> String.valueOf(failure.getMessage());
+            };
+        }
+
+        final ParameterException usage(String message) {
+            return new ParameterException(spec.commandLine(), message);
+        }
+    }
+
+    @Command(
+            name = "create-ca",
+            description = "Create a certificate authority (CA): ca.crt and ca.key.",
+            footer = "%nca.key can issue any certificate. Keep it off the nodes.")
+    static final class CreateCa extends Create {
+        @Option(
+                names = "--days",
+                paramLabel = "N",
+                defaultValue = "3650",
+                order = 2,
+                converter = Days.class,
+                description = "Lifetime in days, from 1 to 36500. Default: 3650.")
+        private int days;
+
+        @Override
+        String fileName() {
+            return CA;
+        }
+
+        @Override
+        CertifiedKey create() {
+            return CertificateAuthority.create(Validity.of(Duration.ofDays(days))).signer();
+        }
+
+        @Override
+        void checkOverwrite(Path file) {
+            throw new CommandException(
+                    ExitCode.FAILED,
+                    file + " already exists; create another CA in a new directory with --dir");
+        }
+    }
+
+    /** Issues a certificate that the CA signs. */
+    abstract static class Issue extends Create {
+        @Option(
+                names = "--ca-key",
+                paramLabel = "FILE",
+                order = 2,
+                description =
+                        "Private key of the first certificate in ca.crt. Default: ca.key in --dir.")
+        private @Nullable Path caKey;
+
+        @Option(
+                names = "--days",
+                paramLabel = "N",
+                defaultValue = "365",
+                order = 3,
+                converter = Days.class,
+                description =
+                        "Lifetime in days, from 1 to 36500. It ends no later than the CA's. Default: 365.")
+        private int days;
+
+        @Option(
+                names = "--overwrite",
+                order = 4,
+                description = "Replace existing files, to renew a certificate.")
+        private boolean overwrite;
+
+        abstract CertifiedKey issue(CertificateAuthority authority, Validity validity);
+
+        @Override
+        final CertifiedKey create() {
+            CertificateAuthority authority = readAuthority();
+            Validity wanted = Validity.of(Duration.ofDays(days));
+            Instant caExpiry = authority.signer().certificate().getNotAfter().toInstant();
+            return issue(
+                    authority,
+                    wanted.notAfter().isAfter(caExpiry)
+                            ? new Validity(wanted.notBefore(), caExpiry)
+                            : wanted);
+        }
+
+        private CertificateAuthority readAuthority() {
+            Path caFile = directory.resolve(CA + ".crt");
+            if (Files.notExists(caFile)) {
+                throw new CommandException(
+                        ExitCode.FAILED,
+                        caFile
+                                + " does not exist; run 'flaredb cert create-ca' first, or set --dir");
+            }
+            try {
+                CertifiedKey signer =
+                        CertifiedKey.read(
+                                caFile, caKey != null ? caKey : directory.resolve(CA + ".key"));
+                TlsFiles.checkValidity(caFile, List.of(signer.certificate()), Instant.now());
+                return new CertificateAuthority(signer);
+            } catch (TlsFileException | IllegalArgumentException e) {
+                throw new CommandException(ExitCode.FAILED, "cannot use the CA: " + e.getMessage());
+            }
+        }
+
+        @Override
+        final void checkOverwrite(Path file) {
+            if (!overwrite) {
+                throw new CommandException(
+                        ExitCode.FAILED, file + " already exists; add --overwrite to replace it");
+            }
+        }
+    }
+
+    @Command(
+            name = "create-node",
+            description = "Create a node certificate: node.crt and node.key.")
+    static final class CreateNode extends Issue {
+        private static final List<String> LOOPBACK = List.of("localhost", "127.0.0.1", "::1");
+
+        @Parameters(
+                paramLabel = "HOST",
+                arity = "1..*",
+                split = ",",
+                description =
+                        "IP addresses and DNS names at which the node is reached, including the advertised one. A name may start with '*.'. localhost, 127.0.0.1 and ::1 are always added.")
+        private List<String> hosts;
+
+        @Option(
+                names = "--name",
+                paramLabel = "NAME",
+                defaultValue = CertificateAuthority.NODE_NAME,
+                order = 0,
+                description = "Write NAME.crt and NAME.key. Default: node.")
+        private String name;
+
+        @Override
+        String fileName() {
+            if (!name.matches(NAME)) {
+                throw usage("--name \"" + name + "\" is invalid; " + NAME_RULE);
+            }
+            if (name.equalsIgnoreCase(CA) || name.startsWith(CLIENT_PREFIX)) {
+                throw usage("--name \"" + name + "\" is reserved for another kind of certificate");
+            }
+            return name;
+        }
+
+        @Override
+        CertifiedKey issue(CertificateAuthority authority, Validity validity) {
+            try {
+                return authority.issueNode(
+                        Stream.concat(hosts.stream(), LOOPBACK.stream()).toList(), validity);
+            } catch (IllegalArgumentException e) {
+                throw usage(String.valueOf(e.getMessage()));
+            }
+        }
+    }
+
+    @Command(
+            name = "create-client",
+            description = "Create a user's certificate: client.USER.crt and client.USER.key.")
+    static final class CreateClient extends Issue {
+        @Parameters(
+                paramLabel = "USER",
+                description =
+                        "The user that the certificate identifies. root is the built-in administrator; create others with 'flaredb user create'.")
+        private String user;
+
+        @Override
+        String fileName() {
+            if (!user.matches(NAME)) {
+                throw usage("user name \"" + user + "\" is invalid; " + NAME_RULE);
+            }
+            if (user.equals(CertificateAuthority.NODE_NAME)) {
+                throw usage(
+                        "user name \"node\" is reserved for node certificates; use create-node");
+            }
+            return CLIENT_PREFIX + user;
+        }
+
+        @Override
+        CertifiedKey issue(CertificateAuthority authority, Validity validity) {
+            return authority.issueClient(user, validity);
+        }
+    }
+}

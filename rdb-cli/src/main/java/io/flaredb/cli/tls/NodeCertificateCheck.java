@@ -1,0 +1,108 @@
+package io.flaredb.cli.tls;
+
+import com.google.common.base.Throwables;
+import com.google.common.net.InetAddresses;
+import io.flaredb.proto.tls.TlsFileException;
+import io.flaredb.proto.tls.TlsFiles;
+import io.flaredb.proto.tls.TlsMaterial;
+import java.nio.file.Path;
+import java.security.cert.CertificateException;
+import java.security.cert.CertificateParsingException;
+import java.security.cert.X509Certificate;
+import java.time.Instant;
+import java.util.Collection;
+import java.util.List;
+import java.util.function.Consumer;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Rejects TLS files with which other nodes would reject this one. It runs at startup and before
+ * each reload, so that a wrong file never replaces a working one.
+ *
+ * @param hosts the advertised hosts
+ */
+record NodeCertificateCheck(
+        Path caFile, Path certificateFile, List<String> hosts, Predicate<X509Certificate> isNode)
+        implements Consumer<TlsMaterial> {
+    private static final String SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
+    private static final String CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
+    private static final String ANY_USAGE = "2.5.29.37.0";
+    private static final int DNS_NAME = 2;
+    private static final int IP_ADDRESS = 7;
+
+    /** The authentication type that TLS 1.3 passes to a trust manager. */
+    private static final String TLS_1_3 = "UNKNOWN";
+
+    @Override
+    public void accept(TlsMaterial material) {
+        X509Certificate leaf = material.chain().getFirst();
+        TlsFiles.checkValidity(certificateFile, List.of(leaf), Instant.now());
+        if (!isNode.test(leaf)) {
+            throw invalid(
+                    "is not a node certificate: its subject is '%s'; use one from 'flaredb cert create-node', or list its common name or a DNS name in --tls-node-names"
+                            .formatted(leaf.getSubjectX500Principal()));
+        }
+        try {
+            checkUsage(leaf.getExtendedKeyUsage());
+            checkHosts(leaf);
+            X509Certificate[] chain = material.chain().toArray(X509Certificate[]::new);
+            material.trustManager().checkServerTrusted(chain, TLS_1_3);
+            material.trustManager().checkClientTrusted(chain, TLS_1_3);
+        } catch (CertificateException e) {
+            throw invalid(
+                    "from '%s' cannot be verified with %s (%s); add the CA to that file, or append the intermediate CAs to the certificate"
+                            .formatted(
+                                    leaf.getIssuerX500Principal(),
+                                    caFile,
+                                    Throwables.getRootCause(e).getMessage()));
+        }
+    }
+
+    private void checkUsage(@Nullable List<String> usages) {
+        if (usages != null
+                && !usages.contains(ANY_USAGE)
+                && !usages.containsAll(List.of(SERVER_AUTH, CLIENT_AUTH))) {
+            throw invalid(
+                    "lacks the extended key usage %s; a node needs both serverAuth and clientAuth"
+                            .formatted(usages.contains(SERVER_AUTH) ? "clientAuth" : "serverAuth"));
+        }
+    }
+
+    private void checkHosts(X509Certificate leaf) throws CertificateParsingException {
+        Collection<List<?>> all = leaf.getSubjectAlternativeNames();
+        List<List<?>> names =
+                all == null
+                        ? List.of()
+                        : all.stream()
+                                .filter(name ->
+                                        name.getFirst().equals(DNS_NAME)
+                                                || name.getFirst().equals(IP_ADDRESS))
+                                .toList();
+        for (String host : hosts) {
+            if (names.stream()
+                    .noneMatch(name ->
+                            matches(host, (Integer) name.getFirst(), (String) name.get(1)))) {
+                throw invalid(
+                        "is not valid for the advertised host %s; its subject alternative names are %s; issue a certificate for that host, or change --advertise-addr"
+                                .formatted(host, names.stream().map(name -> name.get(1)).toList()));
+            }
+        }
+    }
+
+    private static boolean matches(String host, int type, String name) {
+        if (InetAddresses.isInetAddress(host)) {
+            return type == IP_ADDRESS
+                    && InetAddresses.isInetAddress(name)
+                    && InetAddresses.forString(host).equals(InetAddresses.forString(name));
+        }
+        String dnsName = host.replaceFirst("\\.$", "");
+        return type == DNS_NAME
+                && (name.equalsIgnoreCase(dnsName)
+                        || name.equalsIgnoreCase(dnsName.replaceFirst("^[^.]+\\.", "*.")));
+    }
+
+    private TlsFileException invalid(String problem) {
+        return new TlsFileException("certificate " + certificateFile + " " + problem);
+    }
+}
