@@ -17,6 +17,7 @@ import io.flaredb.cli.kv.RawCommand;
 import io.flaredb.cli.kv.TsoCommand;
 import io.flaredb.cli.node.InitCommand;
 import io.flaredb.cli.node.NodeCommand;
+import io.flaredb.cli.tls.CertCommand;
 import java.util.List;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -36,6 +37,7 @@ final class Subcommands {
                     DevCommand.class,
                     NodeCommand.class,
                     InitCommand.class,
+                    CertCommand.class,
                     PdCommand.class,
                     ServerCommand.class,
                     RawCommand.class,

@@ -1,6 +1,8 @@
 package io.flaredb.client;
 
 import io.flaredb.client.concurrent.Futures;
+import io.flaredb.proto.tls.TlsFileException;
+import io.flaredb.proto.tls.TlsFiles;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
 import java.nio.file.Path;
@@ -84,6 +86,37 @@ public record FlareDbOptions(
 
     public FlareDbOptions withExecutor(Executor executor) {
         return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token);
+    }
+
+    /**
+     * Connects with TLS and without a client certificate. The file is read again when it changes.
+     *
+     * @param ca a PEM file with the CA certificates that the servers must be signed by
+     * @throws InvalidRequestException if the file is unusable
+     */
+    public FlareDbOptions withTls(Path ca) {
+        return withTlsFiles(() -> TlsFiles.load(ca));
+    }
+
+    /**
+     * Connects with TLS, and authenticates as the user that a certificate's common name identifies.
+     * The files are read again when they change.
+     *
+     * @param ca a PEM file with the CA certificates that the servers must be signed by
+     * @param certificate a PEM file with the client certificate, followed by any intermediate CAs
+     * @param key a PEM file with the unencrypted RSA or EC private key
+     * @throws InvalidRequestException if a file is unusable
+     */
+    public FlareDbOptions withTls(Path ca, Path certificate, Path key) {
+        return withTlsFiles(() -> TlsFiles.load(ca, certificate, key));
+    }
+
+    private FlareDbOptions withTlsFiles(Supplier<TlsFiles> files) {
+        try {
+            return withCredentials(files.get().channelCredentials());
+        } catch (TlsFileException e) {
+            throw new InvalidRequestException(String.valueOf(e.getMessage()), e);
+        }
     }
 
     public FlareDbOptions withCredentials(ChannelCredentials credentials) {

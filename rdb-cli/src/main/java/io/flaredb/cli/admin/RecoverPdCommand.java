@@ -18,8 +18,6 @@ import io.flaredb.proto.recovery.RebuildPdRequest;
 import io.flaredb.proto.recovery.RebuildPdResponse;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.OneShotCall;
-import io.grpc.ChannelCredentials;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.Status;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -44,7 +42,6 @@ import picocli.CommandLine.Option;
 final class RecoverPdCommand implements Callable<Integer> {
     private static final Duration DEFAULT_TIMEOUT = Duration.ofMinutes(2);
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(5);
-    private static final ChannelCredentials CREDENTIALS = InsecureChannelCredentials.create();
 
     record StoreJson(Uint64 id, String address, boolean lost) {}
 
@@ -133,7 +130,7 @@ final class RecoverPdCommand implements Callable<Integer> {
                         .map(endpoint ->
                                 OneShotCall.start(
                                         endpoint,
-                                        CREDENTIALS,
+                                        options.connection().credentials(),
                                         PlacementDriverGrpc.getGetClusterInfoMethod(),
                                         GetClusterInfoRequest.getDefaultInstance(),
                                         PROBE_TIMEOUT))
@@ -163,7 +160,7 @@ final class RecoverPdCommand implements Callable<Integer> {
         OneShotCall<RebuildPdResponse> call =
                 OneShotCall.start(
                         server,
-                        CREDENTIALS,
+                        options.connection().credentials(),
                         PdRecoveryGrpc.getRebuildPdMethod(),
                         request,
                         options.timeout(DEFAULT_TIMEOUT));

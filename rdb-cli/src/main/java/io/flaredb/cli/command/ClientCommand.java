@@ -37,7 +37,7 @@ public abstract class ClientCommand implements Callable<Integer> {
 
     /** Creates a client from the options. The caller must close it. */
     protected final FlareDb connect() {
-        return ClientOptions.connect(pd.text(), options.timeout(defaultTimeout()), executor());
+        return options.connect(pd.text(), options.timeout(defaultTimeout()), executor());
     }
 
     /**
@@ -48,7 +48,7 @@ public abstract class ClientCommand implements Callable<Integer> {
         Duration standard = ClientOptions.DEFAULT_TIMEOUT;
         Duration given = options.timeout(standard);
         Duration limit = given.compareTo(standard) < 0 ? given : standard;
-        try (FlareDb db = ClientOptions.connect(pd.text(), limit, executor())) {
+        try (FlareDb db = options.connect(pd.text(), limit, executor())) {
             db.cluster().regions();
         }
     }

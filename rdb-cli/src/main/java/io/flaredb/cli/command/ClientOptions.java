@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
@@ -59,10 +60,22 @@ public final class ClientOptions {
                             + " Default: utf8.")
     private @Nullable Encoding encoding;
 
+    @SuppressWarnings("UnusedVariable") // read by picocli
+    @Mixin
+    private TlsOptions tls;
+
+    /**
+     * Returns the client's default settings with the credentials of this command.
+     *
+     * @throws ParameterException if the options are incomplete
+     */
+    public FlareDbOptions connection() {
+        return TlsOptions.apply(mixee, FlareDbOptions.defaults());
+    }
+
     /** Creates a client that connects lazily: the first request reports an unreachable cluster. */
-    public static FlareDb connect(String endpoints, Duration timeout, Executor executor) {
-        return FlareDb.connect(
-                endpoints, FlareDbOptions.defaults().withTimeout(timeout).withExecutor(executor));
+    public FlareDb connect(String endpoints, Duration timeout, Executor executor) {
+        return FlareDb.connect(endpoints, connection().withTimeout(timeout).withExecutor(executor));
     }
 
     /** Returns the value of {@code --timeout}, or the default if it is not given. */

@@ -9,15 +9,20 @@ import io.flaredb.cli.monitor.MonitoringServer;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.tls.CertificateMonitor;
+import io.flaredb.cli.tls.SecurityOptions;
 import io.flaredb.proto.connect.PdLocator;
+import io.flaredb.proto.tls.TlsFiles;
 import io.flaredb.rpc.ConnectionLimits;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.poll.BusyPoll;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -61,6 +66,8 @@ public abstract class DaemonCommand implements Callable<Integer> {
     }
 
     @Spec protected CommandSpec spec;
+
+    @Mixin protected SecurityOptions security;
 
     @Mixin protected HttpOptions http;
 
@@ -120,6 +127,9 @@ public abstract class DaemonCommand implements Callable<Integer> {
     /** Null until the servers start, and if the HTTP port is disabled. */
     private @Nullable MonitoringServer monitoring;
 
+    /** Null until the servers start, and without TLS. */
+    private @Nullable CertificateMonitor certificates;
+
     @Override
     public final Integer call() {
         rejectClientOptions();
@@ -138,6 +148,9 @@ public abstract class DaemonCommand implements Callable<Integer> {
         } finally {
             if (monitoring != null) {
                 monitoring.close();
+            }
+            if (certificates != null) {
+                certificates.close();
             }
         }
     }
@@ -161,6 +174,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
         configuration.checkRequired();
         try {
             checkOptions();
+            checkSecurity();
         } catch (ParameterException e) {
             throw new ParameterException(
                     spec.commandLine(), configuration.explain(String.valueOf(e.getMessage())), e);
@@ -172,6 +186,19 @@ public abstract class DaemonCommand implements Callable<Integer> {
 
     /** Implements {@link #check} for the options of the subclass. */
     protected abstract void checkOptions();
+
+    /** Returns the addresses of the gRPC servers that this command starts. */
+    protected abstract List<ServerAddress> addresses();
+
+    private void checkSecurity() {
+        List<ServerAddress> addresses = addresses();
+        security.check(
+                Stream.concat(
+                                addresses.stream().map(ServerAddress::listen),
+                                Stream.ofNullable(http.address()))
+                        .toList(),
+                addresses.stream().map(ServerAddress::advertised).toList());
+    }
 
     /** Rejects client options before the subcommand, which would otherwise be silently ignored. */
     private void rejectClientOptions() {
@@ -194,6 +221,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
         if (maxConnections != null) {
             arguments.add("--max-connections=" + maxConnections);
         }
+        arguments.addAll(security.arguments());
         return arguments;
     }
 
@@ -205,9 +233,17 @@ public abstract class DaemonCommand implements Callable<Integer> {
         DescriptorBudget budget = DescriptorBudget.ofThisProcess(servers);
         ConnectionLimits limits = budget.limits(maxConnections);
         budget.warning(limits).ifPresent(LOG::warn);
-        ServerEnvironment environment = ServerEnvironment.DEFAULT.withConnectionLimits(limits);
-        monitoring = http.start(environment);
-        return monitoring == null ? environment : monitoring.environment();
+        ServerEnvironment environment =
+                security.applyTo(ServerEnvironment.DEFAULT.withConnectionLimits(limits));
+        TlsFiles files = security.files();
+        monitoring = http.start(environment, files == null ? null : files.sslContext());
+        if (monitoring != null) {
+            environment = monitoring.environment();
+        }
+        if (files != null) {
+            certificates = new CertificateMonitor(files, environment.meterRegistry());
+        }
+        return environment;
     }
 
     /**

@@ -50,7 +50,6 @@ public final class PdCommand extends DaemonCommand {
 
     @Override
     protected void checkOptions() {
-        addressOptions.address(PdOption.DEFAULT);
         joinList();
         DataDirectory.checkUsable(dataDir);
     }
@@ -66,6 +65,11 @@ public final class PdCommand extends DaemonCommand {
         List<HostAndPort> joinList = joinList();
         Daemon daemon = new Daemon();
         return daemon.run(environment, () -> start(address, dataDir, joinList, daemon));
+    }
+
+    @Override
+    protected List<ServerAddress> addresses() {
+        return List.of(addressOptions.address(PdOption.DEFAULT));
     }
 
     private Daemon.Servers start(

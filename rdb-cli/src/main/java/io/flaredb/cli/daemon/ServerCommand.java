@@ -13,6 +13,7 @@ import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.meta.StoreIdentity;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -64,7 +65,6 @@ public final class ServerCommand extends DaemonCommand {
 
     @Override
     protected void checkOptions() {
-        addressOptions.address(DEFAULT_ADDRESS);
         pd.endpoints();
         DataDirectory.checkUsable(dataDir);
     }
@@ -74,6 +74,11 @@ public final class ServerCommand extends DaemonCommand {
         ServerAddress address = addressOptions.address(DEFAULT_ADDRESS);
         Daemon daemon = new Daemon();
         return daemon.run(environment, () -> start(address, daemon));
+    }
+
+    @Override
+    protected List<ServerAddress> addresses() {
+        return List.of(addressOptions.address(DEFAULT_ADDRESS));
     }
 
     private Daemon.Servers start(ServerAddress address, Daemon daemon) {

@@ -15,8 +15,10 @@ import io.flaredb.cli.node.InitClient;
 import io.flaredb.cli.node.InitCommand;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.client.FlareDbOptions;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
+import io.flaredb.proto.tls.TlsFiles;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
@@ -89,10 +91,8 @@ public final class DevCommand extends DaemonCommand {
     protected void checkOptions() {
         DevDirectory directory = new DevDirectory(dataDir);
         if (nodes == 1) {
-            addressOptions.address(ServerCommand.DEFAULT_ADDRESS);
             directory.checkSingleProcessLayout();
         } else {
-            nodeAddresses();
             directory.checkMultiProcessLayout(nodes);
         }
     }
@@ -111,6 +111,15 @@ public final class DevCommand extends DaemonCommand {
         Daemon daemon = new Daemon();
         return daemon.run(
                 environment, () -> startProcesses(environment, addresses, directory, daemon));
+    }
+
+    @Override
+    protected List<ServerAddress> addresses() {
+        if (nodes > 1) {
+            return nodeAddresses();
+        }
+        ServerAddress store = addressOptions.address(ServerCommand.DEFAULT_ADDRESS);
+        return List.of(store, pdAddress(store));
     }
 
     private Daemon.Servers startInThisProcess(
@@ -203,6 +212,7 @@ public final class DevCommand extends DaemonCommand {
         InitClient init =
                 new InitClient(
                         addresses.stream().map(ServerAddress::local).toList(),
+                        connectionOfInit(),
                         INIT_TIMEOUT,
                         _ -> {});
         DevCluster cluster = new DevCluster(environment);
@@ -227,6 +237,14 @@ public final class DevCommand extends DaemonCommand {
         return new Daemon.Servers(
                 readyLine(cluster.readyLineFields(), cluster.httpAddresses(), dataDir),
                 cluster::close);
+    }
+
+    /** With TLS, this process authenticates with the node certificate. */
+    private FlareDbOptions connectionOfInit() {
+        TlsFiles files = security.files();
+        return files == null
+                ? FlareDbOptions.defaults()
+                : FlareDbOptions.defaults().withCredentials(files.channelCredentials());
     }
 
     private List<String> nodeArguments(CliEnvironment environment, List<ServerAddress> addresses) {

@@ -3,6 +3,7 @@ package io.flaredb.cli.monitor;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
+import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Model.CommandSpec;
@@ -51,12 +52,13 @@ public final class HttpOptions {
      *
      * @throws CommandException if the address cannot be bound
      */
-    public @Nullable MonitoringServer start(ServerEnvironment environment) {
+    public @Nullable MonitoringServer start(
+            ServerEnvironment environment, @Nullable SSLContext tls) {
         HostAndPort address = address();
         return address == null
                 ? null
                 : new MonitoringServer(
-                        address, given == null ? DEFAULT_PORT_ATTEMPTS : 1, environment);
+                        address, given == null ? DEFAULT_PORT_ATTEMPTS : 1, environment, tls);
     }
 
     /**

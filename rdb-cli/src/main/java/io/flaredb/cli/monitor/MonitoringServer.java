@@ -11,6 +11,8 @@ import io.flaredb.rpc.http.HttpRoute;
 import io.flaredb.storage.datadir.OpenFileLimits;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import javax.net.ssl.SSLContext;
+import org.jspecify.annotations.Nullable;
 
 /** Serves the probes and the metrics of this process over HTTP. Thread-safe. */
 public final class MonitoringServer implements AutoCloseable {
@@ -31,10 +33,11 @@ public final class MonitoringServer implements AutoCloseable {
      * @param attempts the number of consecutive ports to try while the address is in use
      * @throws CommandException if no port can be bound
      */
-    MonitoringServer(HostAndPort address, int attempts, ServerEnvironment base) {
+    MonitoringServer(
+            HostAndPort address, int attempts, ServerEnvironment base, @Nullable SSLContext tls) {
         environment = base.withMeterRegistry(metrics.registry()).withReadiness(readiness);
         try {
-            listener = listen(address, attempts);
+            listener = listen(address, attempts, tls);
         } catch (RuntimeException e) {
             metrics.close();
             throw e;
@@ -48,7 +51,7 @@ public final class MonitoringServer implements AutoCloseable {
                 "/metrics", _ -> metrics.scrape());
     }
 
-    private HttpListener listen(HostAndPort first, int attempts) {
+    private HttpListener listen(HostAndPort first, int attempts, @Nullable SSLContext tls) {
         int maxConnections =
                 Math.clamp(
                         OpenFileLimits.ofThisProcess().process() / DESCRIPTORS_PER_CONNECTION,
@@ -57,7 +60,7 @@ public final class MonitoringServer implements AutoCloseable {
         for (int i = 0; ; i++) {
             try {
                 return new HttpListener(
-                        first.withPort(first.port() + i), null, maxConnections, routes());
+                        first.withPort(first.port() + i), tls, maxConnections, routes());
             } catch (CannotListenException e) {
                 if (!e.isAddressInUse() || i + 1 == attempts) {
                     throw new CommandException(

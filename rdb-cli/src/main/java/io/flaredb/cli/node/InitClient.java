@@ -5,6 +5,7 @@ import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
+import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.proto.node.ClusterInitGrpc;
@@ -14,7 +15,6 @@ import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.rpc.HostAndPort;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.server.InitialRegions;
 import io.grpc.MethodDescriptor;
@@ -40,6 +40,7 @@ public final class InitClient {
     private static final long REPORT_AFTER_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     private final List<HostAndPort> endpoints;
+    private final FlareDbOptions connection;
     private final Duration timeout;
     private final Consumer<String> progress;
 
@@ -50,10 +51,16 @@ public final class InitClient {
     /**
      * Creates a client.
      *
+     * @param connection provides the credentials
      * @param timeout applies to the creation of the cluster, and again to the wait that follows
      * @param progress receives the reason for a wait that takes more than a few seconds
      */
-    public InitClient(List<HostAndPort> endpoints, Duration timeout, Consumer<String> progress) {
+    public InitClient(
+            List<HostAndPort> endpoints,
+            FlareDbOptions connection,
+            Duration timeout,
+            Consumer<String> progress) {
+        this.connection = connection;
         this.endpoints = endpoints;
         this.timeout = timeout;
         this.progress = progress;
@@ -91,7 +98,8 @@ public final class InitClient {
                 FlareDb.connect(
                         endpoints.stream()
                                 .map(HostAndPort::toString)
-                                .collect(Collectors.joining(",")))) {
+                                .collect(Collectors.joining(",")),
+                        connection)) {
             // The response to a retry has no node count, but each replica needs a node.
             int expectedMembers = Math.min(pdMembers, Math.max(nodes, regions.replicas()));
             problem = retry(() -> whyNotServing(db, expectedMembers));
@@ -197,10 +205,9 @@ public final class InitClient {
                 .toList();
     }
 
-    private static <Q, R> OneShotCall<R> start(
+    private <Q, R> OneShotCall<R> start(
             HostAndPort address, MethodDescriptor<Q, R> method, Q request, Duration timeout) {
-        return OneShotCall.start(
-                address, ServerEnvironment.DEFAULT.channelCredentials(), method, request, timeout);
+        return OneShotCall.start(address, connection.credentials(), method, request, timeout);
     }
 
     /** Repeats an attempt until it returns no problem. Returns the last problem on timeout. */

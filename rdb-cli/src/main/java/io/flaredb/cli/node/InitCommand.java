@@ -59,7 +59,10 @@ public final class InitCommand implements Callable<Integer> {
         Output output = options.output();
         InitClient client =
                 new InitClient(
-                        pd.endpoints(), options.timeout(DEFAULT_TIMEOUT), output::diagnostic);
+                        pd.endpoints(),
+                        options.connection(),
+                        options.timeout(DEFAULT_TIMEOUT),
+                        output::diagnostic);
         Uint64 clusterId =
                 new Uint64(
                         client.init(

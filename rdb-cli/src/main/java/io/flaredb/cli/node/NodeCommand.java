@@ -67,7 +67,6 @@ public final class NodeCommand extends DaemonCommand {
 
     @Override
     protected void checkOptions() {
-        addressOptions.address(PdOption.DEFAULT);
         parseJoinList(join);
         new NodeDirectory(dataDir).checkLayout();
     }
@@ -78,6 +77,11 @@ public final class NodeCommand extends DaemonCommand {
         List<HostAndPort> joinList = parseJoinList(join);
         Daemon daemon = new Daemon();
         return daemon.run(environment, () -> start(address, joinList, daemon));
+    }
+
+    @Override
+    protected List<ServerAddress> addresses() {
+        return List.of(addressOptions.address(PdOption.DEFAULT));
     }
 
     private Daemon.Servers start(ServerAddress address, List<HostAndPort> joinList, Daemon daemon) {

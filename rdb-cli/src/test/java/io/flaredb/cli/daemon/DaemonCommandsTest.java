@@ -66,6 +66,7 @@ class DaemonCommandsTest {
                 "--data-dir",
                 path("store"),
                 "--listen-addr=0.0.0.0:0",
+                "--insecure",
                 "--join-timeout=1s",
                 "--advertise-addr"
             };

@@ -93,7 +93,7 @@ class HttpPortTest {
     }
 
     private static MonitoringServer start(String... arguments) {
-        return Objects.requireNonNull(options(arguments).start(ServerEnvironment.DEFAULT));
+        return Objects.requireNonNull(options(arguments).start(ServerEnvironment.DEFAULT, null));
     }
 
     private static HttpOptions options(String... arguments) {

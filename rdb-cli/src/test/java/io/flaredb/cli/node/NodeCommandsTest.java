@@ -96,6 +96,7 @@ class NodeCommandsTest {
             a,
             "--listen-addr",
             b.replace("127.0.0.1", "0.0.0.0"),
+            "--insecure",
             "--advertise-addr",
             c
         };

@@ -68,6 +68,10 @@ public record NodeSpec(
         List<String> command = new ArrayList<>(commandPrefix);
         command.addAll(Installation.flaredb(arguments.toArray(String[]::new)));
         command.addAll(List.of("--addr", address, "--data-dir", data.toString()));
+        if (!address.startsWith("127.")
+                && command.stream().noneMatch(word -> word.startsWith("--tls-"))) {
+            command.add("--insecure");
+        }
         return FlareProcess.start(command, environment);
     }
 }
