@@ -7,14 +7,21 @@ package io.flaredb.raft;
  */
 public enum HostRole {
     /** A store, which replicates regions. */
-    STORE("store"),
+    STORE("store", "store"),
     /** A member of the placement driver. Its member ID serves as the store ID. */
-    PLACEMENT_DRIVER("PD member");
+    PLACEMENT_DRIVER("PD member", "pd");
 
     private final String noun;
+    private final String label;
 
-    HostRole(String noun) {
+    HostRole(String noun, String label) {
         this.noun = noun;
+        this.label = label;
+    }
+
+    /** Returns the value of the {@code role} label of metrics. */
+    public String label() {
+        return label;
     }
 
     /** Names a server of this role in a message, for example "store 3". */

@@ -108,10 +108,12 @@ final class ConnectionLimiter {
     void registerMetrics(MeterRegistry registry, String address) {
         for (State state : List.of(State.PENDING, State.CLIENT, State.STORE)) {
             Gauge.builder("flaredb.connections", this, limiter -> limiter.count(state))
+                    .description("Open gRPC connections")
                     .tags("address", address, "kind", state.name().toLowerCase(Locale.ROOT))
                     .register(registry);
         }
         FunctionCounter.builder("flaredb.connections.rejected", rejected, AtomicLong::get)
+                .description("gRPC connections that were rejected because of a limit")
                 .tag("address", address)
                 .register(registry);
     }

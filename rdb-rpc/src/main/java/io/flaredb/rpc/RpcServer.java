@@ -1,5 +1,6 @@
 package io.flaredb.rpc;
 
+import io.flaredb.rpc.monitor.RpcMetrics;
 import io.grpc.BindableService;
 import io.grpc.Codec;
 import io.grpc.DecompressorRegistry;
@@ -232,6 +233,9 @@ public final class RpcServer implements AutoCloseable {
                         InboundProgress.FACTORY) // serves the calls of both limiters
                 .intercept(new EagerHeadersInterceptor());
 
+        if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
+            builder.addStreamTracerFactory(new RpcMetrics(environment.meterRegistry()));
+        }
         ConnectionLimiter connections =
                 new ConnectionLimiter(
                         environment.connectionLimits(),

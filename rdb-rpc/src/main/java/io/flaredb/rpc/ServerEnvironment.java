@@ -1,6 +1,7 @@
 package io.flaredb.rpc;
 
 import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.ReadinessRegistry;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
@@ -111,5 +112,16 @@ public record ServerEnvironment(
                 connectionLimits,
                 accessControl,
                 value);
+    }
+
+    /**
+     * Returns a new group for the meters of one component.
+     *
+     * @param tags alternating keys and values
+     */
+    public MetricGroup newMetricGroup(String... tags) {
+        // The shared registry must not retain the components of closed servers.
+        return new MetricGroup(
+                meterRegistry == NO_METRICS ? new CompositeMeterRegistry() : meterRegistry, tags);
     }
 }

@@ -75,6 +75,7 @@ record StoreRuntime(
                         addresses,
                         options.environment().channelCredentials(),
                         onFatal);
+        host.publishMetrics(options.environment());
         HeartbeatScheduler heartbeats = new HeartbeatScheduler(options.heartbeatInterval());
         GrpcStoreAdminClient storeAdmin =
                 new GrpcStoreAdminClient(

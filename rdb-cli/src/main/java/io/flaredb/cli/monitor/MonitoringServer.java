@@ -5,12 +5,18 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.rpc.CannotListenException;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.http.HttpCall;
 import io.flaredb.rpc.http.HttpListener;
 import io.flaredb.rpc.http.HttpReply;
 import io.flaredb.rpc.http.HttpRoute;
 import io.flaredb.storage.datadir.OpenFileLimits;
+import io.grpc.Status;
+import io.grpc.StatusException;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
@@ -48,7 +54,31 @@ public final class MonitoringServer implements AutoCloseable {
         return Map.of(
                 "/livez", _ -> CompletableFuture.completedFuture(HttpReply.text(200, "ok")),
                 "/readyz", _ -> CompletableFuture.completedFuture(readiness.reply()),
-                "/metrics", _ -> metrics.scrape());
+                "/metrics", call -> authenticated(call, "/metrics", metrics::scrape));
+    }
+
+    /** Runs a handler for any node or user. Without TLS, every caller is accepted. */
+    private CompletableFuture<HttpReply> authenticated(
+            HttpCall call, String path, Supplier<CompletableFuture<HttpReply>> handler) {
+        AccessControl access = environment.accessControl();
+        try {
+            var _ =
+                    access.authenticate(
+                            call.certificates().isEmpty() ? null : call.certificates().getFirst(),
+                            call.authorization());
+        } catch (StatusException e) {
+            Status status = e.getStatus();
+            access.audit()
+                    .denied(
+                            CallerIdentity.ANONYMOUS.from(call.remoteAddress()),
+                            "GET " + path,
+                            status);
+            return CompletableFuture.completedFuture(
+                    HttpReply.text(
+                            status.getCode() == Status.Code.UNAVAILABLE ? 503 : 401,
+                            String.valueOf(status.getDescription())));
+        }
+        return handler.get();
     }
 
     private HttpListener listen(HostAndPort first, int attempts, @Nullable SSLContext tls) {

@@ -1,7 +1,9 @@
 package io.flaredb.cli.monitor;
 
 import io.flaredb.rpc.http.HttpReply;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.micrometer.core.instrument.FunctionCounter;
+import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.binder.jvm.JvmGcMetrics;
@@ -69,6 +71,10 @@ final class PrometheusMetrics implements AutoCloseable {
                         new UptimeMetrics())
                 .forEach(binder -> binder.bindTo(registry));
         registerCpuTime();
+        Gauge.builder("flaredb.build.info", () -> 1)
+                .description("The software version of this process")
+                .tag("version", ClusterVersion.LOCAL.getSoftware())
+                .register(registry);
     }
 
     private void registerCpuTime() {

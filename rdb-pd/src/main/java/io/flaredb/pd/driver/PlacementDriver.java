@@ -33,6 +33,7 @@ import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.monitor.MetricGroup;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -88,6 +89,7 @@ public final class PlacementDriver implements AutoCloseable {
     private final RouteDisputes disputes;
     private final VersionUpgrade upgrade;
     private final RecoveryCoordinator recovery;
+    private final MetricGroup metrics;
 
     private PlacementDriver(
             ServerEnvironment environment,
@@ -109,7 +111,8 @@ public final class PlacementDriver implements AutoCloseable {
                         state,
                         new TermHeartbeats(storeMonitor, regionStats),
                         this::allocatePeerId,
-                        environment.clock());
+                        environment.clock(),
+                        environment.meterRegistry());
         this.scheduling = new SchedulingAdmin(state, steps, options.maxStoreDownTime());
         this.policyAdmin =
                 new PolicyAdmin(
@@ -129,6 +132,8 @@ public final class PlacementDriver implements AutoCloseable {
                         id -> storeMonitor.stateOf(id) == StoreState.STORE_STATE_UP,
                         () -> oracle.allocate(1),
                         regionStats::appliedIndex);
+        this.metrics = environment.newMetricGroup();
+        ClusterMetrics.register(metrics, state, storeMonitor, regionStats, oracle);
     }
 
     /**
@@ -468,6 +473,7 @@ public final class PlacementDriver implements AutoCloseable {
     /** Stops allocating timestamps and stops the term's threads. Idempotent. */
     @Override
     public void close() {
+        metrics.close();
         oracle.close();
     }
 

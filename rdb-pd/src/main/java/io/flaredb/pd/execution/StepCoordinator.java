@@ -3,6 +3,7 @@ package io.flaredb.pd.execution;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.MetadataStore.Change;
+import io.flaredb.pd.schedule.SchedulerKind;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
@@ -10,6 +11,8 @@ import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.proto.pd.ScheduledStep;
 import io.flaredb.rpc.TimeSource;
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -32,11 +35,15 @@ public final class StepCoordinator {
 
     private static final Duration ROUND_INTERVAL = Duration.ofSeconds(1);
 
+    private static final String FINISHED = "finished";
+    private static final String ABANDONED = "abandoned";
+
     /** The instructions that a region's leader has received at one epoch, and their last error. */
     private record Attempts(RegionEpoch epoch, int count, String lastError) {}
 
     private final MetadataStore metadata;
     private final TimeSource clock;
+    private final MeterRegistry metrics;
     private final LongSupplier newPeerIds;
     private final StoreStability stability;
     private final ClusterObserver observer;
@@ -54,12 +61,26 @@ public final class StepCoordinator {
             MetadataStore metadata,
             HeartbeatView heartbeats,
             LongSupplier newPeerIds,
-            TimeSource clock) {
+            TimeSource clock,
+            MeterRegistry metrics) {
+        this.metrics = metrics;
         this.metadata = metadata;
         this.clock = clock;
         this.newPeerIds = newPeerIds;
         this.stability = new StoreStability(clock::nanoTime);
         this.observer = new ClusterObserver(heartbeats, stability, clock::nanoTime);
+        for (SchedulerKind kind :
+                SchedulerKind.values()) { // rate() misses the first increment of a new series
+            var _ = endedSteps(kind.label(), FINISHED);
+            var _ = endedSteps(kind.label(), ABANDONED);
+        }
+    }
+
+    private Counter endedSteps(String scheduler, String result) {
+        return Counter.builder("flaredb.scheduler.steps")
+                .description("Scheduler steps that have ended under this member's leadership")
+                .tags("scheduler", scheduler, "result", result)
+                .register(metrics);
     }
 
     public StoreStability stability() {
@@ -122,9 +143,13 @@ public final class StepCoordinator {
             case StepAction.Wait _ -> {}
             case StepAction.Finish _ -> {
                 end(step, "finished");
+                endedSteps(step.getScheduler(), FINISHED).increment();
                 requestRound();
             }
-            case StepAction.Abandon(String reason) -> abandon(step, reason, made.lastError());
+            case StepAction.Abandon(String reason) -> {
+                abandon(step, reason, made.lastError());
+                endedSteps(step.getScheduler(), ABANDONED).increment();
+            }
             case StepAction.ChangePeers change ->
                     response.setReplace(instruction(change, made.epoch()));
             case StepAction.Transfer(Peer to) -> response.setTransferLeaderTo(to);

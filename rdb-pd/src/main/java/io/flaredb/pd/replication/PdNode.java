@@ -325,6 +325,7 @@ public final class PdNode implements AutoCloseable {
                         addresses,
                         options.environment().channelCredentials(),
                         onFatal);
+        host.publishMetrics(options.environment());
         // Only the creator of a cluster starts without knowing a member.
         RaftConfiguration initial =
                 addresses.members().isEmpty()

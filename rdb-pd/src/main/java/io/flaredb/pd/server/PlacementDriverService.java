@@ -91,6 +91,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     private final Semaphore queueBytes = new Semaphore(MAX_QUEUED_BYTES);
     private final Semaphore recoveryCalls = new Semaphore(MAX_RECOVERY_CALLS);
     private final PdNode node;
+    private final TsoMetrics tsoMetrics;
     private final MembershipService membership;
     private final MetadataWriteExecutor writes = new MetadataWriteExecutor();
     private final Set<TsoStream> streams = ConcurrentHashMap.newKeySet();
@@ -99,6 +100,7 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
     PlacementDriverService(PdNode node, MembershipService membership) {
         this.membership = membership;
         this.node = node;
+        this.tsoMetrics = new TsoMetrics(node.options().environment());
     }
 
     /** Closes the timestamp streams and waits up to {@code timeout} for queued metadata writes. */
@@ -139,16 +141,24 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
 
     @Override
     public void getTso(GetTsoRequest request, StreamObserver<GetTsoResponse> observer) {
-        respond(observer, driver -> allocate(driver, request.getCount()));
+        long startNanos = tsoMetrics.startNanos();
+        respond(
+                observer,
+                driver -> tsoMetrics.record(startNanos, allocate(driver, request.getCount())));
     }
 
     @Override
     public StreamObserver<GetTsoRequest> streamTso(StreamObserver<GetTsoResponse> responses) {
         TsoStream stream =
                 new TsoStream(
-                        () ->
-                                node.confirmLeadership()
-                                        .thenApply(driver -> count -> allocate(driver, count)),
+                        () -> {
+                            long startNanos = tsoMetrics.startNanos();
+                            return node.confirmLeadership()
+                                    .thenApply(driver ->
+                                            count ->
+                                                    tsoMetrics.record(
+                                                            startNanos, allocate(driver, count)));
+                        },
                         (ServerCallStreamObserver<GetTsoResponse>) responses,
                         streams::remove);
         streams.add(stream);

@@ -164,6 +164,16 @@ public final class TimestampOracle implements AutoCloseable {
         }
     }
 
+    /** Returns how far the next timestamp is ahead of the clock. It is 0 after {@link #close}. */
+    public long aheadMillis() {
+        long first = next.get();
+        long byClock = clockFloor();
+        return first == END
+                ? 0
+                : Long.divideUnsigned(
+                        maxUnsigned(first, byClock) - byClock, TimestampLayout.PER_MILLI);
+    }
+
     private void lowerMark(long firstFree) {
         try {
             store.persist(firstFree);

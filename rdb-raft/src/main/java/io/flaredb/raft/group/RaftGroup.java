@@ -35,6 +35,7 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import java.util.function.ToLongFunction;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -141,6 +142,28 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     /** Returns the first index of the entries that are being applied, or 0 if there are none. */
     public long applyingIndex() {
         return applyingIndex;
+    }
+
+    /** Returns the number of committed entries in this replica's log that it has not applied. */
+    long applyLag() {
+        return lag(running -> running.getLastCommittedIndex() - running.getLastAppliedLogIndex());
+    }
+
+    /**
+     * Returns the number of entries up to the leader's commit index that this replica has not
+     * received.
+     */
+    long replicationLag(long leaderCommitIndex) {
+        return lag(running -> leaderCommitIndex - running.getLastLogIndex());
+    }
+
+    private long lag(ToLongFunction<Node> difference) {
+        Node running = node;
+        try {
+            return running == null ? 0 : Math.max(0, difference.applyAsLong(running));
+        } catch (IllegalStateException e) { // the node is starting or stopping
+            return 0;
+        }
     }
 
     void setApplyingIndex(long index) {

@@ -22,6 +22,8 @@ import io.flaredb.raft.transport.LeaseVoteGuard;
 import io.flaredb.raft.transport.RaftService;
 import io.flaredb.raft.transport.RaftServiceName;
 import io.flaredb.raft.transport.TransportOptions;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.NodeManager;
 import io.flaredb.shaded.jraft.RaftServiceFactory;
@@ -86,6 +88,11 @@ public final class RaftHost implements AutoCloseable {
     private final LogCompactionScheduler compactionScheduler = new LogCompactionScheduler();
     private final Map<RegionId, RaftGroup<?>> groups = new ConcurrentHashMap<>();
 
+    /** Both are null until {@link #publishMetrics} is called. */
+    private volatile @Nullable MetricGroup metrics;
+
+    private volatile @Nullable RaftMetrics raftMetrics;
+
     private RaftHost(
             StorageEngine engine,
             RaftOptions options,
@@ -122,6 +129,23 @@ public final class RaftHost implements AutoCloseable {
             Consumer<Throwable> onFatal) {
         JRaftExecutors.addFatalErrorHandler(onFatal);
         return new RaftHost(engine, options, addresses, credentials, onFatal);
+    }
+
+    /**
+     * Publishes the metrics of the groups and the storage engine until the host is closed. Call it
+     * before starting a group.
+     */
+    public void publishMetrics(ServerEnvironment environment) {
+        MetricGroup group = environment.newMetricGroup("role", options.role().label());
+        StorageMetrics.register(group, engine);
+        raftMetrics =
+                new RaftMetrics(
+                        group,
+                        () -> groups.values().stream(),
+                        each ->
+                                service.leaderCommitIndex(
+                                        PeerIdCodec.groupId(options.clusterId(), each.region())));
+        metrics = group;
     }
 
     /**
@@ -173,6 +197,9 @@ public final class RaftHost implements AutoCloseable {
         if (groups.putIfAbsent(region, group) != null) {
             throw new IllegalStateException(
                     "region " + region + " is already running on this store");
+        }
+        if (raftMetrics != null) {
+            raftMetrics.observe(group);
         }
         SnapshotManager snapshots =
                 new SnapshotManager(
@@ -335,6 +362,9 @@ public final class RaftHost implements AutoCloseable {
      */
     @Override
     public void close() {
+        if (metrics != null) {
+            metrics.close();
+        }
         new ArrayList<>(groups.values()).forEach(RaftGroup::close);
         snapshotSender.close();
         service.close();

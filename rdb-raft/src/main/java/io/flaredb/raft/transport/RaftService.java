@@ -103,7 +103,8 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
             LocalReplica replica,
             String peerId,
             LimitedExecutor entries,
-            LimitedExecutor heartbeats) {}
+            LimitedExecutor heartbeats,
+            AtomicLong leaderCommitIndex) {}
 
     /**
      * Creates the service.
@@ -140,7 +141,14 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
                         replica,
                         PeerIdCodec.of(replica.self()).toString(),
                         new LimitedExecutor(1, MAX_QUEUED_APPENDS),
-                        new LimitedExecutor(MAX_CONCURRENT_HEARTBEATS, MAX_QUEUED_HEARTBEATS)));
+                        new LimitedExecutor(MAX_CONCURRENT_HEARTBEATS, MAX_QUEUED_HEARTBEATS),
+                        new AtomicLong()));
+    }
+
+    /** Returns the commit index in the last append or heartbeat that a replica received, or 0. */
+    public long leaderCommitIndex(String groupId) {
+        InboundGroup group = groups.get(groupId);
+        return group == null ? 0 : group.leaderCommitIndex().get();
     }
 
     /** Stops accepting requests for a replica that has stopped. */
@@ -308,6 +316,7 @@ public final class RaftService extends RaftGrpc.RaftImplBase implements AutoClos
     private void dispatchAppendEntries(
             AppendEntriesRequest request, InboundGroup group, RpcContext context) {
         voteGuard.recordLeaderContact(request.getGroupId());
+        group.leaderCommitIndex().lazySet(request.getCommittedIndex());
         (FrameTypes.isHeartbeat(request) ? group.heartbeats() : group.entries())
                 .execute(() -> append(request, group.replica(), context));
     }

@@ -66,12 +66,12 @@ public final class KvHandler {
         this.localMetrics =
                 new RequestMetrics(
                         environment.meterRegistry(),
-                        "flaredb.requests",
+                        "flaredb.request.duration",
                         "Key-value requests handled by the store");
         this.forwardingMetrics =
                 new RequestMetrics(
                         environment.meterRegistry(),
-                        "flaredb.forwarded.requests",
+                        "flaredb.forwarded.request.duration",
                         "Key-value requests that the store received without a region context");
     }
 

@@ -116,7 +116,7 @@ class RequestPathTest {
                         new AccessCheck(caller, KeyAccess.READ, only("k")),
                         new AccessCheck(caller, KeyAccess.WRITE, only("secret")),
                         new AccessCheck(caller, KeyAccess.READ, only("k")));
-        assertThat(meters.get("flaredb.requests").timers())
+        assertThat(meters.get("flaredb.request.duration").timers())
                 .extracting(timer ->
                         timer.getId().getTag("operation")
                                 + " "

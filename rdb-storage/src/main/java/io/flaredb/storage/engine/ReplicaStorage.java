@@ -39,6 +39,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
+import java.util.function.LongConsumer;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.ColumnFamilyHandle;
@@ -179,6 +180,16 @@ public final class ReplicaStorage {
      */
     public long logBusyNanos() {
         return log.busyNanos();
+    }
+
+    /** Returns the approximate disk space of the Raft logs. */
+    public long logSizeBytes() {
+        return log.sizeBytes();
+    }
+
+    /** See {@link RaftLogStore#observeFsyncs}. */
+    public void observeLogFsyncs(LongConsumer observer) {
+        log.observeFsyncs(observer);
     }
 
     /**

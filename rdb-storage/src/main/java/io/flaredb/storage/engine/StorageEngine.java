@@ -14,6 +14,7 @@ import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.RocksStatistic;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.StorageStats;
@@ -391,6 +392,11 @@ public final class StorageEngine implements AutoCloseable {
      */
     public long[] approximateSizesBytes(List<KeyRange> ranges) {
         return reader.approximateSizesBytes(ranges);
+    }
+
+    /** Returns the current value of a RocksDB statistic. Does not read the disk. */
+    public long statistic(RocksStatistic statistic) {
+        return rocks.use(database -> database.statistic(statistic));
     }
 
     /** Returns the current disk usage. */

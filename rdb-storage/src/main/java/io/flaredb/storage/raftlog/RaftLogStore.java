@@ -1,6 +1,7 @@
 package io.flaredb.storage.raftlog;
 
 import io.flaredb.storage.RegionId;
+import java.util.function.LongConsumer;
 
 /**
  * Durable storage for the Raft logs and hard states of all regions of a store. There is one
@@ -38,6 +39,12 @@ public interface RaftLogStore extends AutoCloseable {
      * blocks.
      */
     long busyNanos();
+
+    /**
+     * Reports the duration of every successful fsync in nanoseconds. The observer must not block,
+     * and replaces the previous one.
+     */
+    void observeFsyncs(LongConsumer observer);
 
     /** Returns whether the logs are large enough that log compaction may free disk space. */
     boolean hasReclaimableSpace();

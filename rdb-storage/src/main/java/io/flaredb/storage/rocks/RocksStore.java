@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.RocksErrors;
+import io.flaredb.storage.RocksStatistic;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.buffer.SortedRun;
@@ -534,6 +535,44 @@ public final class RocksStore implements AutoCloseable {
         } catch (RocksDBException e) {
             throw RocksErrors.onOpen(directory, e);
         }
+    }
+
+    /** Returns the current value of a statistic. Does not read the disk. */
+    public long statistic(RocksStatistic statistic) {
+        try {
+            return switch (statistic) {
+                case SST_BYTES -> property("rocksdb.live-sst-files-size");
+                case LEVEL0_FILES -> maxLevel0Files();
+                case MEMTABLE_BYTES -> property("rocksdb.cur-size-all-mem-tables");
+                case PENDING_COMPACTION_BYTES ->
+                        property("rocksdb.estimate-pending-compaction-bytes");
+                // Every column family reports the same value for the following properties.
+                case BLOCK_CACHE_BYTES -> rocks.getLongProperty("rocksdb.block-cache-usage");
+                case RUNNING_COMPACTIONS ->
+                        rocks.getLongProperty("rocksdb.num-running-compactions");
+                case RUNNING_FLUSHES -> rocks.getLongProperty("rocksdb.num-running-flushes");
+                case WRITE_STALL ->
+                        Long.signum(
+                                rocks.getLongProperty("rocksdb.is-write-stopped")
+                                        + rocks.getLongProperty(
+                                                "rocksdb.actual-delayed-write-rate"));
+                case BACKGROUND_ERRORS -> rocks.getLongProperty(WriteStallRetry.BACKGROUND_ERRORS);
+            };
+        } catch (RocksDBException e) {
+            throw RocksErrors.onRead(directory, e);
+        }
+    }
+
+    private long maxLevel0Files() throws RocksDBException {
+        long max = 0;
+        for (ColumnFamilyHandle handle : handles.values()) {
+            max =
+                    Math.max(
+                            max,
+                            Long.parseLong(
+                                    rocks.getProperty(handle, "rocksdb.num-files-at-level0")));
+        }
+        return max;
     }
 
     /** Returns the sum of a numeric RocksDB property over all column families. */

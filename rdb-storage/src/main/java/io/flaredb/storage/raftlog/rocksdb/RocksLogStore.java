@@ -26,6 +26,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.ColumnFamilyDescriptor;
 import org.rocksdb.ColumnFamilyHandle;
@@ -92,6 +93,8 @@ public final class RocksLogStore implements RaftLogStore {
 
     private volatile boolean closed; // written under both locks
     private volatile @Nullable DiskWriteException failure;
+    private volatile LongConsumer fsyncObserver = _ -> {};
+
     private volatile long writeStartNanos; // 0 while no write is running
     private volatile long writtenSequence; // written under writeLock
     private volatile long durableSequence; // written by the thread that runs the fsync
@@ -202,6 +205,11 @@ public final class RocksLogStore implements RaftLogStore {
     }
 
     @Override
+    public void observeFsyncs(LongConsumer observer) {
+        fsyncObserver = observer;
+    }
+
+    @Override
     public long busyNanos() {
         long start = writeStartNanos;
         return Math.max(groupSync.runningNanos(), start == 0 ? 0 : System.nanoTime() - start);
@@ -297,12 +305,14 @@ public final class RocksLogStore implements RaftLogStore {
         if (written == durableSequence) {
             return; // always the case after close(), which syncs all writes first
         }
+        long startNanos = System.nanoTime();
         try {
             rocks.syncWal();
         } catch (RocksDBException e) {
             throw fail(e);
         }
         durableSequence = written;
+        fsyncObserver.accept(System.nanoTime() - startNanos);
     }
 
     /** Rejects all later writes, even if RocksDB recovers: a failed write may reappear. */

@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.LongConsumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -69,6 +70,8 @@ public final class SegmentedLog implements RaftLogStore {
     private final SegmentWriter writer; // guarded by lock
     private final GroupSync<DiskWriteException> sync =
             new GroupSync<>(this::syncNewest, DiskWriteException::of);
+    private volatile LongConsumer fsyncObserver = _ -> {};
+
     private final ReentrantLock lock = new ReentrantLock();
 
     private final LogSegments segments; // modified under lock
@@ -416,9 +419,11 @@ public final class SegmentedLog implements RaftLogStore {
 
     private void syncNewest() throws DiskWriteException {
         LogSegment segment = segments.newest(); // older segments were synced at rollover
+        long startNanos = System.nanoTime();
         try {
             if (segment.sync()) {
                 durablePosition = position(segment);
+                fsyncObserver.accept(System.nanoTime() - startNanos);
                 markSynced(segment);
             }
         } catch (IOException e) {
@@ -444,6 +449,11 @@ public final class SegmentedLog implements RaftLogStore {
                 lock.unlock();
             }
         }
+    }
+
+    @Override
+    public void observeFsyncs(LongConsumer observer) {
+        fsyncObserver = observer;
     }
 
     @Override

@@ -1,0 +1,83 @@
+package io.flaredb.rpc.monitor;
+
+import io.grpc.Metadata;
+import io.grpc.MethodDescriptor;
+import io.grpc.ServerStreamTracer;
+import io.grpc.Status;
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Tags;
+import io.micrometer.core.instrument.Timer;
+import java.util.Locale;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Records every gRPC call by service, method and status code: the latency of unary calls, and the
+ * number of closed streams. Calls of unknown methods are ignored, so a caller cannot create time
+ * series. Thread-safe.
+ */
+public final class RpcMetrics extends ServerStreamTracer.Factory {
+    private record Series(String fullMethodName, Status.Code code) {}
+
+    private final MeterRegistry registry;
+    private final Map<Series, Timer> unaryCalls = new ConcurrentHashMap<>();
+
+    public RpcMetrics(MeterRegistry registry) {
+        this.registry = registry;
+    }
+
+    @Override
+    public ServerStreamTracer newServerStreamTracer(String fullMethodName, Metadata headers) {
+        return new CallTracer();
+    }
+
+    private final class CallTracer extends ServerStreamTracer {
+        private final long startNanos = registry.config().clock().monotonicTime();
+        private volatile @Nullable MethodDescriptor<?, ?> method; // null unless the server has it
+
+        @Override
+        public void serverCallStarted(ServerCallInfo<?, ?> call) {
+            method = call.getMethodDescriptor();
+        }
+
+        @Override
+        public void streamClosed(Status status) {
+            MethodDescriptor<?, ?> called = method;
+            if (called == null) {
+                return;
+            }
+            if (called.getType() == MethodDescriptor.MethodType.UNARY) {
+                unaryCalls
+                        .computeIfAbsent(
+                                new Series(called.getFullMethodName(), status.getCode()),
+                                series ->
+                                        Timer.builder("flaredb.rpc.duration")
+                                                .description("Unary gRPC calls")
+                                                .tags(tags(called, series.code()))
+                                                .register(registry))
+                        .record(
+                                registry.config().clock().monotonicTime() - startNanos,
+                                TimeUnit.NANOSECONDS);
+            } else {
+                Counter.builder("flaredb.rpc.streams.closed")
+                        .description("gRPC streams that have ended")
+                        .tags(tags(called, status.getCode()))
+                        .register(registry)
+                        .increment();
+            }
+        }
+    }
+
+    private static Tags tags(MethodDescriptor<?, ?> method, Status.Code code) {
+        return Tags.of(
+                "service",
+                String.valueOf(method.getServiceName()),
+                "method",
+                String.valueOf(method.getBareMethodName()),
+                "result",
+                code.name().toLowerCase(Locale.ROOT));
+    }
+}
