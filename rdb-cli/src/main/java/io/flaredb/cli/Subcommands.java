@@ -7,6 +7,8 @@ import io.flaredb.cli.admin.RegionCommand;
 import io.flaredb.cli.admin.SchedulerCommand;
 import io.flaredb.cli.admin.StatusCommand;
 import io.flaredb.cli.admin.StoreCommand;
+import io.flaredb.cli.auth.RoleCommand;
+import io.flaredb.cli.auth.UserCommand;
 import io.flaredb.cli.bench.BenchCommand;
 import io.flaredb.cli.daemon.DaemonCommand;
 import io.flaredb.cli.daemon.PdCommand;
@@ -49,6 +51,8 @@ final class Subcommands {
                     RegionCommand.class,
                     SchedulerCommand.class,
                     ConfigCommand.class,
+                    UserCommand.class,
+                    RoleCommand.class,
                     RecoverCommand.class,
                     BenchCommand.class,
                     CompletionCommand.class,

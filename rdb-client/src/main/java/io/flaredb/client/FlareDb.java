@@ -1,6 +1,7 @@
 package io.flaredb.client;
 
 import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.auth.Auth;
 import io.flaredb.client.factory.DefaultFlareDb;
 import io.flaredb.client.factory.EmbeddedLoader;
 import io.flaredb.client.tso.Tso;
@@ -75,6 +76,9 @@ public interface FlareDb extends AutoCloseable {
 
     /** Returns the interface for cluster metadata and administration. */
     Cluster cluster();
+
+    /** Returns the interface for users, roles and tokens. */
+    Auth auth();
 
     /**
      * Closes all connections, or closes the embedded store after its accepted writes have

@@ -14,6 +14,7 @@ import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
+import io.flaredb.client.spi.AuthBackend;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.ClusterInfoMapper;
 import io.flaredb.client.spi.KvSender;
@@ -63,6 +64,11 @@ final class EmbeddedBackend implements Backend {
     @Override
     public SchedulingBackend scheduling() {
         return new EmbeddedScheduling(this, driver.scheduling());
+    }
+
+    @Override
+    public AuthBackend auth() {
+        return new EmbeddedAuthBackend(this, driver.policyAdmin());
     }
 
     @Override

@@ -5,11 +5,14 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RawKv;
 import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.auth.Auth;
+import io.flaredb.client.blocking.BlockingAuthClient;
 import io.flaredb.client.blocking.BlockingCasClient;
 import io.flaredb.client.blocking.BlockingClusterClient;
 import io.flaredb.client.blocking.BlockingRawClient;
 import io.flaredb.client.blocking.BlockingTsoClient;
 import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.operation.AsyncAuthClient;
 import io.flaredb.client.operation.AsyncCasClient;
 import io.flaredb.client.operation.AsyncClusterClient;
 import io.flaredb.client.operation.AsyncRawClient;
@@ -35,6 +38,7 @@ public final class DefaultFlareDb implements FlareDb {
     private final CasKv cas;
     private final Tso tso;
     private final Cluster cluster;
+    private final Auth auth;
 
     /** Creates a client of the cluster that has these comma-separated endpoints. */
     public static FlareDb connect(String endpoints, FlareDbOptions options) {
@@ -101,6 +105,10 @@ public final class DefaultFlareDb implements FlareDb {
                 new BlockingTsoClient(
                         new AsyncTsoClient(backend, direct),
                         new AsyncTsoClient(backend, dispatching));
+        this.auth =
+                new BlockingAuthClient(
+                        new AsyncAuthClient(backend.auth(), direct),
+                        new AsyncAuthClient(backend.auth(), dispatching));
         this.cluster =
                 new BlockingClusterClient(
                         new AsyncClusterClient(backend, direct),
@@ -125,6 +133,11 @@ public final class DefaultFlareDb implements FlareDb {
     @Override
     public Cluster cluster() {
         return cluster;
+    }
+
+    @Override
+    public Auth auth() {
+        return auth;
     }
 
     @Override

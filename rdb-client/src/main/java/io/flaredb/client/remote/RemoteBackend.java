@@ -12,12 +12,14 @@ import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.pd.PdMemberAdmin;
 import io.flaredb.client.pd.PlacementClient;
 import io.flaredb.client.pd.RecoveryClient;
+import io.flaredb.client.pd.RemoteAuthBackend;
 import io.flaredb.client.pd.SchedulingClient;
 import io.flaredb.client.pd.TimestampStream;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.routing.RegionLocator;
 import io.flaredb.client.routing.StoreHealth;
+import io.flaredb.client.spi.AuthBackend;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.spi.SchedulingBackend;
@@ -101,6 +103,11 @@ public final class RemoteBackend implements Backend {
     @Override
     public SchedulingBackend scheduling() {
         return new SchedulingClient(placement);
+    }
+
+    @Override
+    public AuthBackend auth() {
+        return new RemoteAuthBackend(placement);
     }
 
     @Override

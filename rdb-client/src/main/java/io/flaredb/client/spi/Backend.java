@@ -27,6 +27,8 @@ public interface Backend extends AutoCloseable {
 
     SchedulingBackend scheduling();
 
+    AuthBackend auth();
+
     CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline);
 
     CompletableFuture<Long> clusterId(Deadline deadline);

@@ -1,0 +1,226 @@
+package io.flaredb.cli.auth;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.CommandGroup;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.Table;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.auth.Auth;
+import io.flaredb.client.auth.Grant;
+import io.flaredb.client.auth.Permission;
+import io.flaredb.client.auth.PolicyChange;
+import io.flaredb.client.auth.RoleInfo;
+import java.util.EnumSet;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Implements the {@code flaredb role} commands. */
+@Command(
+        name = "role",
+        description = "Manage roles, which grant access to key prefixes.",
+        subcommands = {
+            RoleCommand.CreateRole.class,
+            RoleCommand.DeleteRole.class,
+            RoleCommand.ListRoles.class,
+            RoleCommand.ShowRole.class,
+            RoleCommand.GrantPermission.class,
+            RoleCommand.RevokePermission.class
+        })
+public final class RoleCommand extends CommandGroup {
+    record RoleListJson(List<RoleJson> roles) {}
+
+    record RoleJson(String name, List<GrantJson> grants) {}
+
+    record GrantJson(String permission, Bytes prefix) {}
+
+    @Command(name = "create", description = "Create a role without grants.")
+    static final class CreateRole extends PolicyChangeCommand {
+        @Parameters(
+                index = "0",
+                paramLabel = "ROLE",
+                description = "The name: 1 to 64 letters, digits or characters of _.@-")
+        private String role;
+
+        CreateRole() {
+            super("created");
+        }
+
+        @Override
+        PolicyChange change(Auth auth) {
+            return auth.createRole(role);
+        }
+    }
+
+    @Command(name = "delete", description = "Delete a role, and take it from all users.")
+    static final class DeleteRole extends PolicyChangeCommand {
+        @Parameters(index = "0", paramLabel = "ROLE", description = "The role's name.")
+        private String role;
+
+        DeleteRole() {
+            super("deleted");
+        }
+
+        @Override
+        PolicyChange change(Auth auth) {
+            return auth.deleteRole(role);
+        }
+    }
+
+    @Command(name = "list", description = "List the roles and their grants.")
+    static final class ListRoles extends ClientCommand {
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            List<RoleInfo> roles = db.auth().roles();
+            if (output.isJson()) {
+                output.json(new RoleListJson(json(roles)));
+            } else {
+                print(roles, output);
+            }
+            return ExitCode.OK;
+        }
+    }
+
+    @Command(name = "show", description = "Show a role's grants.")
+    static final class ShowRole extends ClientCommand {
+        @Parameters(index = "0", paramLabel = "ROLE", description = "The role's name.")
+        private String role;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            List<RoleInfo> found = List.of(db.auth().role(role));
+            if (output.isJson()) {
+                output.json(json(found).getFirst());
+            } else {
+                print(found, output);
+            }
+            return ExitCode.OK;
+        }
+    }
+
+    /** Base class for the commands that add or remove grants. */
+    abstract static class GrantChange extends PolicyChangeCommand {
+        @Parameters(index = "0", paramLabel = "ROLE", description = "The role's name.")
+        private String role;
+
+        @Option(
+                names = "--permission",
+                required = true,
+                split = ",",
+                paramLabel = "PERMISSION",
+                converter = PermissionName.class,
+                completionCandidates = PermissionName.class,
+                description = "read, write or admin. Separate several with commas.")
+        private List<Permission> permissions;
+
+        @Option(
+                names = "--prefix",
+                paramLabel = "PREFIX",
+                description = "The keys that start with PREFIX, in both key spaces.")
+        private @Nullable String prefix;
+
+        @Option(names = "--all", description = "All keys.")
+        private boolean all;
+
+        GrantChange(String result) {
+            super(result);
+        }
+
+        abstract PolicyChange change(Auth auth, String roleName, Permission permission, Bytes keys);
+
+        /**
+         * Returns the last result, because a server that confirms a change has the earlier ones.
+         */
+        @Override
+        final PolicyChange change(Auth auth) {
+            // An empty prefix is rejected, because it may be an unset shell variable.
+            Bytes keys = prefix == null ? Bytes.EMPTY : options.decode("PREFIX", prefix);
+            if (all ? prefix != null : keys.isEmpty()) {
+                throw new CommandException(
+                        ExitCode.USAGE,
+                        "give either --prefix with a prefix that is not empty, or --all");
+            }
+            PolicyChange last = new PolicyChange(List.of());
+            for (Permission permission : EnumSet.copyOf(permissions)) {
+                last = change(auth, role, permission, keys);
+            }
+            return last;
+        }
+    }
+
+    @Command(
+            name = "grant",
+            description = "Grant a permission on a key prefix to a role.",
+            footer =
+                    "%nwrite does not imply read. admin implies both. admin with --all makes the role's users cluster administrators.")
+    static final class GrantPermission extends GrantChange {
+        GrantPermission() {
+            super("granted");
+        }
+
+        @Override
+        PolicyChange change(Auth auth, String roleName, Permission permission, Bytes keys) {
+            return auth.grant(roleName, permission, keys);
+        }
+    }
+
+    @Command(
+            name = "revoke",
+            description = "Remove a grant from a role.",
+            footer =
+                    "%nThe permission and the prefix must be exactly those that 'role show' lists.")
+    static final class RevokePermission extends GrantChange {
+        RevokePermission() {
+            super("revoked");
+        }
+
+        @Override
+        PolicyChange change(Auth auth, String roleName, Permission permission, Bytes keys) {
+            return auth.revoke(roleName, permission, keys);
+        }
+    }
+
+    static final class PermissionName extends Converters.Choice<Permission> {
+        PermissionName() {
+            super(new Permission[] {Permission.READ, Permission.WRITE, Permission.ADMIN});
+        }
+    }
+
+    static void print(List<RoleInfo> roles, Output output) {
+        Table table = new Table("ROLE", "PERMISSION", "PREFIX");
+        for (RoleJson role : json(roles)) {
+            if (role.grants().isEmpty()) {
+                table.add(List.of(role.name(), "-", "-"));
+            }
+            for (GrantJson grant : role.grants()) {
+                table.add(
+                        List.of(
+                                role.name(),
+                                grant.permission(),
+                                grant.prefix().isEmpty()
+                                        ? "(all keys)"
+                                        : '"' + output.encoded(grant.prefix()) + '"'));
+            }
+        }
+        table.lines().forEach(output::line);
+    }
+
+    static List<RoleJson> json(List<RoleInfo> roles) {
+        return roles.stream()
+                .map(role ->
+                        new RoleJson(
+                                role.name(),
+                                role.grants().stream().map(RoleCommand::json).toList()))
+                .toList();
+    }
+
+    private static GrantJson json(Grant grant) {
+        return new GrantJson(Converters.Choice.name(grant.permission()), grant.prefix());
+    }
+}
