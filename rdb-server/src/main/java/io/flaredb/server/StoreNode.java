@@ -123,6 +123,7 @@ public final class StoreNode implements AutoCloseable {
                         writeAdmission,
                         options.authorizer(),
                         options.environment(),
+                        clusterVersion,
                         onFatal);
     }
 

@@ -9,13 +9,27 @@ package io.flaredb.kv.command;
  * @param sequence the write's sequence number within its session, starting at 1
  * @param lowestInFlight the lowest sequence number that the client may still retry, at most {@code
  *     sequence}. The results of lower sequence numbers are discarded
+ * @param owner identifies the authenticated user, or {@link #NO_OWNER}. Equal IDs of two users
+ *     denote different writes
  */
 public record ClientRequestId(
-        long clientId, long sessionStartMillis, long sequence, long lowestInFlight) {
+        long clientId, long sessionStartMillis, long sequence, long lowestInFlight, long owner) {
+    /**
+     * The owner of the sessions of unauthenticated callers, and of all sessions at cluster version
+     * 1.
+     */
+    public static final long NO_OWNER = 0;
+
     /**
      * The maximum session start time. It exceeds any real clock and leaves a margin for overflow.
      */
     public static final long MAX_SESSION_START_MILLIS = 1L << 62;
+
+    /** Creates the ID of a write whose session has no owner. */
+    public ClientRequestId(
+            long clientId, long sessionStartMillis, long sequence, long lowestInFlight) {
+        this(clientId, sessionStartMillis, sequence, lowestInFlight, NO_OWNER);
+    }
 
     public ClientRequestId {
         if (sequence < 1) {
@@ -39,5 +53,9 @@ public record ClientRequestId(
                             + " ms; it must be between 0 and "
                             + MAX_SESSION_START_MILLIS);
         }
+    }
+
+    public boolean hasOwner() {
+        return owner != NO_OWNER;
     }
 }

@@ -21,6 +21,8 @@ import java.util.List;
  * version base      [u8 17][u64 base]
  * renew versions    [u8 18][u32 count] count x [u16 key size][key]
  * expire all        [u8 19][u64 now ms]
+ * owned write       [u8 20][u64 owner][request id][u64 now ms][command]; cluster version 2
+ * owned resolve     [u8 21][u64 owner][request id][u64 now ms]; cluster version 2
  *
  * request id        [u64 client id][u64 session start ms][u64 sequence][u64 lowest in flight]
  * </pre>
@@ -38,6 +40,8 @@ public final class RaftCommandCodec {
     private static final byte RAISE_VERSION_BASE = 17;
     private static final byte RENEW_VERSIONS = 18;
     private static final byte EXPIRE_ALL_SESSIONS = 19;
+    private static final byte OWNED_WRITE = 20;
+    private static final byte OWNED_RESOLVE = 21;
 
     /** The tag, the request ID and the time. */
     private static final int SESSION_HEADER_BYTES = 1 + 4 * Long.BYTES + Long.BYTES;
@@ -57,9 +61,9 @@ public final class RaftCommandCodec {
     public static int sizeOf(RaftCommand entry) {
         return switch (entry) {
             case RaftCommand.Write(Command command) -> CommandCodec.sizeOf(command);
-            case RaftCommand.IdempotentWrite(_, _, Command command) ->
-                    SESSION_HEADER_BYTES + CommandCodec.sizeOf(command);
-            case RaftCommand.ResolveWrite _ -> SESSION_HEADER_BYTES;
+            case RaftCommand.IdempotentWrite(var id, _, Command command) ->
+                    headerSize(id) + CommandCodec.sizeOf(command);
+            case RaftCommand.ResolveWrite(var id, _) -> headerSize(id);
             case RaftCommand.Batch(var parts) -> {
                 int size = 1 + Integer.BYTES;
                 for (RaftCommand.ClientCommand part : parts) {
@@ -83,9 +87,12 @@ public final class RaftCommandCodec {
             case RaftCommand.Write(Command command) -> CommandCodec.put(out, command);
             case RaftCommand.IdempotentWrite(var id, long nowMillis, Command command) ->
                     CommandCodec.put(
-                            putId(out.put(IDEMPOTENT_WRITE), id).putLong(nowMillis), command);
+                            putId(out.put(id.hasOwner() ? OWNED_WRITE : IDEMPOTENT_WRITE), id)
+                                    .putLong(nowMillis),
+                            command);
             case RaftCommand.ResolveWrite(var id, long nowMillis) ->
-                    putId(out.put(RESOLVE_WRITE), id).putLong(nowMillis);
+                    putId(out.put(id.hasOwner() ? OWNED_RESOLVE : RESOLVE_WRITE), id)
+                            .putLong(nowMillis);
             case RaftCommand.Batch(var parts) -> {
                 out.put(BATCH).putInt(parts.size());
                 parts.forEach(part -> put(out.putInt(sizeOf(part)), part));
@@ -108,7 +115,14 @@ public final class RaftCommandCodec {
         };
     }
 
+    private static int headerSize(ClientRequestId id) {
+        return SESSION_HEADER_BYTES + (id.hasOwner() ? Long.BYTES : 0);
+    }
+
     private static ByteBuffer putId(ByteBuffer out, ClientRequestId id) {
+        if (id.hasOwner()) {
+            out.putLong(id.owner());
+        }
         return out.putLong(id.clientId())
                 .putLong(id.sessionStartMillis())
                 .putLong(id.sequence())
@@ -142,10 +156,13 @@ public final class RaftCommandCodec {
         return switch (tag) {
             case UPDATE_REGION -> new RaftCommand.UpdateRegion(CommandCodec.getRest(in));
             case COMPUTE_HASH -> new RaftCommand.ComputeHash(in.getLong());
-            case IDEMPOTENT_WRITE ->
+            case IDEMPOTENT_WRITE, OWNED_WRITE ->
                     new RaftCommand.IdempotentWrite(
-                            getId(in), in.getLong(), CommandCodec.get(in.get(), in));
-            case RESOLVE_WRITE -> new RaftCommand.ResolveWrite(getId(in), in.getLong());
+                            getId(in, tag == OWNED_WRITE),
+                            in.getLong(),
+                            CommandCodec.get(in.get(), in));
+            case RESOLVE_WRITE, OWNED_RESOLVE ->
+                    new RaftCommand.ResolveWrite(getId(in, tag == OWNED_RESOLVE), in.getLong());
             case EXPIRE_SESSIONS -> new RaftCommand.ExpireSessions(in.getLong());
             case BATCH -> getBatch(in);
             case RAISE_VERSION_BASE -> new RaftCommand.RaiseVersionBase(in.getLong());
@@ -192,7 +209,11 @@ public final class RaftCommandCodec {
         return new RaftCommand.Batch(parts);
     }
 
-    private static ClientRequestId getId(ByteBuffer in) {
-        return new ClientRequestId(in.getLong(), in.getLong(), in.getLong(), in.getLong());
+    private static ClientRequestId getId(ByteBuffer in, boolean hasOwner) {
+        long owner = hasOwner ? in.getLong() : ClientRequestId.NO_OWNER;
+        if (hasOwner && owner == ClientRequestId.NO_OWNER) {
+            throw new IllegalArgumentException("the owner of a session is 0");
+        }
+        return new ClientRequestId(in.getLong(), in.getLong(), in.getLong(), in.getLong(), owner);
     }
 }

@@ -21,7 +21,8 @@ public sealed interface DedupResult {
      * The write was not executed now, because its deduplication record has expired or because it
      * was fenced. Whether an earlier attempt was executed is not reported.
      *
-     * @param retainedFromMillis no session that started at or after this time has expired
+     * @param retainedFromMillis no session of the request's owner that started at or after this
+     *     time has expired
      */
     record Expired(long retainedFromMillis) implements DedupResult {}
 }

@@ -30,6 +30,7 @@ public final class SessionDelta {
     private final SessionTable table;
     private final Map<SessionState, DirtyBlocks> touched = new LinkedHashMap<>();
     private final List<SessionId> expired = new ArrayList<>();
+    private final Set<Long> changedFloors = new HashSet<>(); // by owner
     private @Nullable DirtyBlocks latest; // consecutive writes usually belong to one session
 
     private static final class DirtyBlocks {
@@ -72,7 +73,7 @@ public final class SessionDelta {
             return new DedupResult.Applied(result);
         }
         table.touch(id, position, this);
-        return known instanceof DedupResult.Fenced ? table.expired() : known;
+        return known instanceof DedupResult.Fenced ? table.expired(id) : known;
     }
 
     /**
@@ -121,6 +122,10 @@ public final class SessionDelta {
         expired.add(session.id());
     }
 
+    void floorChanged(long owner) {
+        changedFloors.add(owner);
+    }
+
     private DirtyBlocks dirtyBlocks(SessionState session) {
         DirtyBlocks blocks = latest;
         if (blocks == null || blocks.session != session) {
@@ -158,12 +163,21 @@ public final class SessionDelta {
             writes.add(
                     new RangeDeletion(ColumnFamily.REQUESTS, SessionKeys.blocks(region, session)));
         }
+        for (long owner : changedFloors) {
+            Long floor = table.floors().byOwner().get(owner);
+            writes.add(
+                    mutation(
+                            SessionKeys.ownerFloor(region, owner),
+                            floor == null
+                                    ? null
+                                    : ByteBuffer.allocate(Long.BYTES).putLong(floor).array()));
+        }
         writes.add(
                 mutation(
                         SessionKeys.clock(region),
                         ByteBuffer.allocate(2 * Long.BYTES)
                                 .putLong(table.clockMillis())
-                                .putLong(table.retainedFromMillis())
+                                .putLong(table.floors().shared())
                                 .array()));
         return writes;
     }

@@ -1,5 +1,6 @@
 package io.flaredb.kv.session;
 
+import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
@@ -9,6 +10,7 @@ import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -50,8 +52,8 @@ public final class SessionStore {
     }
 
     /**
-     * Returns the earliest start time with which a new session is accepted. An unknown session that
-     * started earlier is treated as expired. May read from disk.
+     * Returns the earliest start time with which a new session of every owner is accepted. May read
+     * from disk.
      */
     public long retainedFromMillis() {
         return table().retainedFromMillis();
@@ -76,8 +78,18 @@ public final class SessionStore {
     public static void canonicalize(Stream<RawEntry> stored, Consumer<byte[]> checksum) {
         SessionTable decoded = decode(stored);
         checksum.accept(u64(decoded.clockMillis()));
-        checksum.accept(u64(decoded.retainedFromMillis()));
+        checksum.accept(u64(decoded.floors().shared()));
+        // Without owners, the checksum equals that of cluster version 1.
+        decoded.floors()
+                .byOwner()
+                .forEach((owner, floor) -> {
+                    checksum.accept(u64(owner));
+                    checksum.accept(u64(floor));
+                });
         for (SessionState session : decoded.sessions()) {
+            if (session.id().hasOwner()) {
+                checksum.accept(u64(session.id().owner()));
+            }
             checksum.accept(u64(session.id().clientId()));
             checksum.accept(u64(session.id().startMillis()));
             checksum.accept(u64(session.lowest()));
@@ -107,31 +119,40 @@ public final class SessionStore {
     private static final class TableDecoder {
         private final Map<SessionId, SessionState> sessions = new LinkedHashMap<>();
         private long clockMillis;
-        private long retainedFromMillis;
+        private final Map<Long, Long> ownerFloors = new HashMap<>();
+        private long sharedFloor;
 
         void add(RawEntry entry) {
             ByteBuffer key = ByteBuffer.wrap(entry.key().unsafeArray());
             ByteBuffer value = ByteBuffer.wrap(entry.value().unsafeArray());
             key.getLong(); // the region ID
-            switch (key.get()) {
+            byte kind = key.get();
+            switch (kind) {
                 case SessionKeys.CLOCK -> {
                     clockMillis = value.getLong();
-                    retainedFromMillis = value.getLong();
+                    sharedFloor = value.getLong();
                 }
-                case SessionKeys.SESSION -> {
-                    SessionId id = new SessionId(key.getLong(), key.getLong());
+                case SessionKeys.OWNER_FLOOR -> ownerFloors.put(key.getLong(), value.getLong());
+                case SessionKeys.SESSION, SessionKeys.OWNED_SESSION -> {
+                    SessionId id = sessionId(key, kind == SessionKeys.OWNED_SESSION);
                     sessions.put(
                             id,
                             new SessionState(
                                     id, value.getLong(), value.getLong(), value.getLong()));
                 }
-                case SessionKeys.BLOCK -> addBlock(key, value);
+                case SessionKeys.BLOCK, SessionKeys.OWNED_BLOCK ->
+                        addBlock(sessionId(key, kind == SessionKeys.OWNED_BLOCK), key, value);
                 default -> throw ResultCodec.corrupt();
             }
         }
 
-        private void addBlock(ByteBuffer key, ByteBuffer value) {
-            SessionState session = sessions.get(new SessionId(key.getLong(), key.getLong()));
+        private static SessionId sessionId(ByteBuffer key, boolean hasOwner) {
+            long owner = hasOwner ? key.getLong() : ClientRequestId.NO_OWNER;
+            return new SessionId(key.getLong(), key.getLong(), owner);
+        }
+
+        private void addBlock(SessionId id, ByteBuffer key, ByteBuffer value) {
+            SessionState session = sessions.get(id);
             if (session == null) {
                 throw ResultCodec.corrupt();
             }
@@ -148,7 +169,8 @@ public final class SessionStore {
         SessionTable build() {
             List<SessionState> byActivity = new ArrayList<>(sessions.values());
             byActivity.sort(Comparator.comparingLong(SessionState::lastPosition));
-            return new SessionTable(clockMillis, retainedFromMillis, byActivity);
+            return new SessionTable(
+                    clockMillis, new SessionFloors(sharedFloor, ownerFloors), byActivity);
         }
     }
 }

@@ -3,9 +3,13 @@ package io.flaredb.kv.session;
 import io.flaredb.kv.command.ClientRequestId;
 import java.util.Collection;
 import java.util.Collections;
-import java.util.Iterator;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.TreeMap;
+import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -14,12 +18,18 @@ import org.jspecify.annotations.Nullable;
  * session implicitly.
  *
  * <p>Only log entries change the table, so all replicas retain and expire the same records at the
- * same index. The table is bounded by a window of sequence numbers per session, by the number of
- * sessions and by total size. The least recently used session is evicted first.
+ * same index. The table is bounded by a window of sequence numbers per session, and by the number
+ * and size of each owner's sessions. An owner that exceeds a limit loses its least recently used
+ * session. All owners together may use twice the limits. Beyond that, the owner that uses the most
+ * loses a session.
  *
- * <p>An unknown session that started before {@link #retainedFromMillis} is treated as expired,
- * never as new. A wrong clock can therefore force a client to start a new session, but cannot cause
- * a write to execute twice.
+ * <p>An unknown session that started before its {@linkplain SessionFloors floor} is treated as
+ * expired, never as new. A wrong clock can therefore force a client to start a new session, but
+ * cannot cause a write to execute twice.
+ *
+ * <p>A write and its retry can differ in whether they have an owner, because leaders learn the
+ * cluster version at different times. A request with an owner therefore continues a session that
+ * has none. A request without an owner is rejected as expired if any owner has its session.
  *
  * <p>Confined to the apply thread, except that any thread may call {@link #idleSinceMillis} and
  * {@link #retainedFromMillis}.
@@ -28,14 +38,25 @@ final class SessionTable {
     /** The number of sequence numbers retained per session, counted down from the highest one. */
     static final int WINDOW = 8_192;
 
+    // The limits of each owner.
     static final int MAX_SESSIONS = 10_000;
     static final long MAX_BYTES = 32L << 20;
 
+    private static final int MAX_TOTAL_SESSIONS = 2 * MAX_SESSIONS;
+    private static final long MAX_TOTAL_BYTES = 2 * MAX_BYTES;
+
+    /** The sessions of one owner, and the size of their results. */
+    private static final class OwnerUsage {
+        final LinkedHashSet<SessionState> sessions = new LinkedHashSet<>(); // LRU order
+        long bytes;
+    }
+
     private final LinkedHashMap<SessionId, SessionState> sessions =
             new LinkedHashMap<>(); // LRU order
+    private final Map<Long, OwnerUsage> owners = new TreeMap<>(); // those that have sessions
+    private final SessionFloors floors;
     private @Nullable SessionState latest; // the most recently used session, if known
     private long clockMillis; // the highest time in any applied entry
-    private volatile long retainedFromMillis; // written by the apply thread
     private long bytes;
     private volatile long idleSinceMillis = Long.MAX_VALUE;
 
@@ -44,12 +65,14 @@ final class SessionTable {
      *
      * @param stored the sessions, least recently used first
      */
-    SessionTable(long clockMillis, long retainedFromMillis, List<SessionState> stored) {
+    SessionTable(long clockMillis, SessionFloors floors, List<SessionState> stored) {
         this.clockMillis = clockMillis;
-        this.retainedFromMillis = retainedFromMillis;
+        this.floors = floors;
         for (SessionState session : stored) {
+            OwnerUsage usage = usageOf(session);
             sessions.put(session.id(), session);
-            bytes += session.bytes();
+            usage.sessions.add(session);
+            addBytes(usage, session.bytes());
         }
         publishIdleTime();
     }
@@ -58,9 +81,13 @@ final class SessionTable {
         return clockMillis;
     }
 
+    SessionFloors floors() {
+        return floors;
+    }
+
     /** Returns the time from which all sessions are retained, compared with their start time. */
     long retainedFromMillis() {
-        return retainedFromMillis;
+        return floors.highest();
     }
 
     /** Returns the sessions, least recently used first. */
@@ -83,13 +110,14 @@ final class SessionTable {
 
     /** Returns the recorded outcome of a write, or null if the write is new. */
     @Nullable DedupResult find(ClientRequestId id) {
-        SessionState session = session(SessionId.of(id));
+        SessionId sessionId = SessionId.of(id);
+        SessionState session = session(sessionId);
         if (session == null) {
-            return id.sessionStartMillis() < retainedFromMillis ? expired() : null;
+            return mayStart(sessionId) ? null : expired(id);
         }
         byte[] outcome = session.outcome(id.sequence());
         if (outcome == null) {
-            return id.sequence() < session.lowest() ? expired() : null;
+            return id.sequence() < session.lowest() ? expired(id) : null;
         }
         return ResultCodec.isFenced(outcome)
                 ? new DedupResult.Fenced()
@@ -98,18 +126,30 @@ final class SessionTable {
 
     private @Nullable SessionState session(SessionId id) {
         SessionState last = latest;
-        return last != null && last.id().equals(id) ? last : sessions.get(id);
+        SessionState found = last != null && last.id().equals(id) ? last : sessions.get(id);
+        return found == null && id.hasOwner()
+                ? sessions.get(id.withOwner(ClientRequestId.NO_OWNER))
+                : found;
     }
 
-    DedupResult.Expired expired() {
-        return new DedupResult.Expired(retainedFromMillis);
+    /** Returns whether an unknown session cannot have executed a write yet. */
+    private boolean mayStart(SessionId id) {
+        return id.startMillis() >= floors.of(id.owner())
+                && (id.hasOwner()
+                        || owners.keySet().stream()
+                                .map(id::withOwner)
+                                .noneMatch(sessions::containsKey));
+    }
+
+    DedupResult.Expired expired(ClientRequestId id) {
+        return new DedupResult.Expired(floors.of(id.owner()));
     }
 
     /** Marks the session as active, if it exists. */
     void touch(ClientRequestId id, long position, SessionDelta changes) {
         SessionState session = session(SessionId.of(id));
         if (session != null) {
-            use(session, id, position, changes);
+            use(session, usageOf(session), id, position, changes);
         }
     }
 
@@ -120,67 +160,97 @@ final class SessionTable {
         if (session == null) {
             session = new SessionState(sessionId, 1, clockMillis, position);
         }
+        OwnerUsage usage = usageOf(session);
         long before = session.bytes();
         session.put(id.sequence(), outcome);
         session.raiseLowest(id.sequence() - WINDOW + 1);
-        bytes += session.bytes() - before;
+        addBytes(usage, session.bytes() - before);
         changes.recorded(session, id.sequence());
-        use(session, id, position, changes);
-        enforceLimits(session, changes);
+        use(session, usage, id, position, changes);
+        enforceLimits(session, usage, changes);
+    }
+
+    private OwnerUsage usageOf(SessionState session) {
+        return owners.computeIfAbsent(session.id().owner(), _ -> new OwnerUsage());
+    }
+
+    private void addBytes(OwnerUsage usage, long change) {
+        usage.bytes += change;
+        bytes += change;
     }
 
     private void use(
-            SessionState session, ClientRequestId id, long position, SessionDelta changes) {
+            SessionState session,
+            OwnerUsage usage,
+            ClientRequestId id,
+            long position,
+            SessionDelta changes) {
         long before = session.bytes();
         session.raiseLowest(id.lowestInFlight());
-        bytes += session.bytes() - before;
+        addBytes(usage, session.bytes() - before);
         session.touch(clockMillis, position);
         if (session != latest) {
             sessions.putLast(session.id(), session);
+            usage.sessions.addLast(session);
             latest = session;
         }
         changes.touched(session);
     }
 
-    private void enforceLimits(SessionState inUse, SessionDelta changes) {
-        while (sessions.size() > MAX_SESSIONS || (bytes > MAX_BYTES && sessions.size() > 1)) {
-            evict(sessions.values().iterator().next(), changes);
+    private void enforceLimits(SessionState inUse, OwnerUsage usage, SessionDelta changes) {
+        while (usage.sessions.size() > MAX_SESSIONS
+                || (usage.bytes > MAX_BYTES && usage.sessions.size() > 1)) {
+            evict(usage.sessions.getFirst(), changes);
         }
-        while (bytes > MAX_BYTES && inUse.hasMultipleResults()) {
-            bytes -= inUse.bytes();
+        while (usage.bytes > MAX_BYTES && inUse.hasMultipleResults()) {
+            long before = inUse.bytes();
             inUse.evictOldestResult();
-            bytes += inUse.bytes();
+            addBytes(usage, inUse.bytes() - before);
         }
+        while (sessions.size() > MAX_TOTAL_SESSIONS) {
+            evict(largest(usage, owner -> owner.sessions.size()).sessions.getFirst(), changes);
+        }
+        while (bytes > MAX_TOTAL_BYTES) {
+            evict(largest(usage, owner -> owner.bytes).sessions.getFirst(), changes);
+        }
+    }
+
+    /** Returns the owner that uses the most. In a tie, that is the owner of the current write. */
+    private OwnerUsage largest(OwnerUsage writer, ToLongFunction<OwnerUsage> size) {
+        OwnerUsage largest = writer;
+        for (OwnerUsage owner : owners.values()) {
+            if (size.applyAsLong(owner) > size.applyAsLong(largest)) {
+                largest = owner;
+            }
+        }
+        return largest;
     }
 
     /** Expires the sessions that were last active before {@code beforeMillis}. */
     void expireIdle(long beforeMillis, SessionDelta changes) {
-        Iterator<SessionState> idle = sessions.values().iterator();
-        while (idle.hasNext()) {
-            SessionState session = idle.next();
-            if (session.lastActiveMillis() >= beforeMillis) {
-                break;
-            }
-            idle.remove();
-            expired(session, changes);
+        while (!sessions.isEmpty()
+                && sessions.firstEntry().getValue().lastActiveMillis() < beforeMillis) {
+            evict(sessions.firstEntry().getValue(), changes);
         }
     }
 
     /** Expires every stored session, and every other one that started before {@code nowMillis}. */
     void expireAll(long nowMillis, SessionDelta changes) {
         List.copyOf(sessions.values()).forEach(session -> evict(session, changes));
-        retainedFromMillis = Math.max(retainedFromMillis, nowMillis);
+        floors.raise(ClientRequestId.NO_OWNER, nowMillis, changes::floorChanged);
     }
 
     private void evict(SessionState session, SessionDelta changes) {
-        sessions.remove(session.id());
-        expired(session, changes);
-    }
-
-    private void expired(SessionState session, SessionDelta changes) {
+        SessionId id = session.id();
+        OwnerUsage usage = Objects.requireNonNull(owners.get(id.owner()));
+        sessions.remove(id);
+        usage.sessions.remove(session);
+        addBytes(usage, -session.bytes());
+        if (usage.sessions.isEmpty()) {
+            owners.remove(id.owner());
+        }
         latest = null;
-        bytes -= session.bytes();
-        retainedFromMillis = Math.max(retainedFromMillis, session.id().startMillis() + 1);
+        floors.raise(id.owner(), id.startMillis() + 1, changes::floorChanged);
         changes.dropped(session);
     }
 

@@ -60,6 +60,12 @@ class RaftCommandCodecTest {
                                         5,
                                         new Command.RawDelete(KEY)),
                                 new RaftCommand.ResolveWrite(new ClientRequestId(5, 0, 1, 0), -1))),
+                new RaftCommand.IdempotentWrite(
+                        new ClientRequestId(1, 2, 4, 3, -9), 5, new Command.RawDelete(KEY)),
+                new RaftCommand.Batch(
+                        List.of(
+                                new RaftCommand.ResolveWrite(
+                                        new ClientRequestId(5, 0, 1, 0, 9), -1))),
                 new RaftCommand.ExpireSessions(1_700_000_000_000L),
                 new RaftCommand.RaiseVersionBase(-2),
                 new RaftCommand.RenewVersions(List.of(KEY, Bytes.utf8("other"))),

@@ -103,7 +103,7 @@ class ResultBlockTest extends StateMachineFixture {
 
     @Test
     void writesOneEntryPerBlock() {
-        SessionTable table = new SessionTable(0, 0, List.of());
+        SessionTable table = new SessionTable(0, new SessionFloors(0, Map.of()), List.of());
         SessionDelta changes = new SessionDelta(REGION, table);
         for (long sequence = 1; sequence <= 256; sequence++) { // blocks 0 to 16
             table.record(id(sequence, 1), sequence, ResultCodec.fenced(), changes);

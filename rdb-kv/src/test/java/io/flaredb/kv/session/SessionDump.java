@@ -13,7 +13,13 @@ final class SessionDump {
     static Map<String, String> of(KvStateMachine machine) {
         SessionTable table = machine.sessions().table();
         Map<String, String> dump = new TreeMap<>();
-        dump.put("clock", table.clockMillis() + " " + table.retainedFromMillis());
+        dump.put(
+                "clock",
+                table.clockMillis()
+                        + " "
+                        + table.floors().shared()
+                        + " "
+                        + table.floors().byOwner());
         for (SessionState session : table.sessions()) {
             dump.put(
                     session.id().toString(),

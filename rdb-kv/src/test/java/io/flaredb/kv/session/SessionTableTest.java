@@ -51,7 +51,8 @@ class SessionTableTest {
     private static final class Round {
         private final Random random;
         private final String name;
-        private final SessionTable table = new SessionTable(0, 0, List.of());
+        private final SessionTable table =
+                new SessionTable(0, new SessionFloors(0, Map.of()), List.of());
         private final ModelSessionTable model = new ModelSessionTable();
         private final Map<Bytes, byte[]> stored = new HashMap<>();
         private final Client[] clients;

@@ -179,7 +179,16 @@ public final class PlacementDriver implements AutoCloseable {
      *     or large requests have moved the timestamps a minute ahead of real time
      */
     public long allocateTimestamps(int count) {
-        timestampLimiter.admit(count);
+        return allocateTimestamps("", count);
+    }
+
+    /**
+     * Like {@link #allocateTimestamps(int)}, but also enforces the rate limit of a user.
+     *
+     * @param user empty if the caller is not a user
+     */
+    public long allocateTimestamps(String user, int count) {
+        timestampLimiter.admit(user, count);
         return oracle.allocate(count);
     }
 

@@ -54,6 +54,7 @@ import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.proto.pd.TransferPdLeaderRequest;
 import io.flaredb.proto.pd.TransferPdLeaderResponse;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
@@ -141,14 +142,17 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
 
     @Override
     public void getTso(GetTsoRequest request, StreamObserver<GetTsoResponse> observer) {
+        String user = CallerIdentity.current().userName();
         long startNanos = tsoMetrics.startNanos();
         respond(
                 observer,
-                driver -> tsoMetrics.record(startNanos, allocate(driver, request.getCount())));
+                driver ->
+                        tsoMetrics.record(startNanos, allocate(driver, user, request.getCount())));
     }
 
     @Override
     public StreamObserver<GetTsoRequest> streamTso(StreamObserver<GetTsoResponse> responses) {
+        String user = CallerIdentity.current().userName();
         TsoStream stream =
                 new TsoStream(
                         () -> {
@@ -157,7 +161,8 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                                     .thenApply(driver ->
                                             count ->
                                                     tsoMetrics.record(
-                                                            startNanos, allocate(driver, count)));
+                                                            startNanos,
+                                                            allocate(driver, user, count)));
                         },
                         (ServerCallStreamObserver<GetTsoResponse>) responses,
                         streams::remove);
@@ -400,14 +405,14 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                 });
     }
 
-    private static GetTsoResponse allocate(PlacementDriver driver, int count) {
+    private static GetTsoResponse allocate(PlacementDriver driver, String user, int count) {
         if (count < 0) { // a uint32 above Integer.MAX_VALUE
             throw new IllegalArgumentException(
                     "count is %s; it must be between 1 and 262144"
                             .formatted(Integer.toUnsignedString(count)));
         }
         return GetTsoResponse.newBuilder()
-                .setFirst(driver.allocateTimestamps(count))
+                .setFirst(driver.allocateTimestamps(user, count))
                 .setCount(count)
                 .setGeneration(driver.generation())
                 .setClusterId(driver.clusterId())

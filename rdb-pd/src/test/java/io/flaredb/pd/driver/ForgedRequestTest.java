@@ -249,12 +249,12 @@ class ForgedRequestTest {
     void largeRequestsMoveTimestampsAtMostOneMinuteAhead() {
         TimestampRateLimiter limiter = new TimestampRateLimiter(nanos::get);
         for (int millis = 0; millis < 60_000; millis++) {
-            limiter.admit(TimestampOracle.MAX_COUNT);
+            limiter.admit("", TimestampOracle.MAX_COUNT);
         }
-        assertThatThrownBy(() -> limiter.admit(TimestampOracle.MAX_COUNT))
+        assertThatThrownBy(() -> limiter.admit("", TimestampOracle.MAX_COUNT))
                 .isInstanceOf(TimestampsUnavailableException.class);
-        limiter.admit(1);
+        limiter.admit("", 1);
         nanos.addAndGet(Duration.ofMillis(1).toNanos());
-        limiter.admit(TimestampOracle.MAX_COUNT);
+        limiter.admit("", TimestampOracle.MAX_COUNT);
     }
 }

@@ -1,5 +1,7 @@
 package io.flaredb.server.admission;
 
+import com.google.common.collect.HashMultiset;
+import com.google.common.collect.Multiset;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.rpc.TimeSource;
@@ -21,6 +23,10 @@ import org.jspecify.annotations.Nullable;
  * Keeps a FIFO queue of reservations for each contended CAS key, so that a slow read-modify-write
  * does not starve. The first reservation of a queue holds the key.
  *
+ * <p>Each reservation has an <i>owner</i>, the authenticated user. Equal update IDs of two owners
+ * denote different reservations, and the limits apply to each owner. An owner does not hold a key
+ * twice in a row while another owner waits.
+ *
  * <p>Reservations are advisory and exist only in the leader's memory. Every reservation has an
  * expiry time, which is checked when its key is accessed. Thread-safe. The write of a key that has
  * no reservations takes no lock.
@@ -35,8 +41,11 @@ public final class KeyReservations {
     /** How long a reservation remains valid after its write has arrived. */
     static final Duration WRITE_TIMEOUT = Duration.ofSeconds(1);
 
+    // The limits of each owner.
     static final int MAX_PER_KEY = 1_024;
     static final int MAX_PER_STORE = 4_096;
+
+    private static final int MAX_TOTAL = 2 * MAX_PER_STORE;
 
     private static final Duration FULL_BACKOFF = Duration.ofMillis(20);
     private static final long SWEEP_INTERVAL_NANOS = Duration.ofSeconds(1).toNanos();
@@ -65,15 +74,21 @@ public final class KeyReservations {
         WRITING
     }
 
+    private record UpdateId(long owner, long id) {}
+
+    private record OwnedKey(long owner, Bytes key) {}
+
     /** Guarded by the enclosing instance. */
     private static final class Entry {
+        final UpdateId id;
         final Request request;
         Phase phase = Phase.WAITING;
         long expiresAtNanos;
         boolean followsAppliedWrite;
         CompletableFuture<Void> reachedHead = new CompletableFuture<>();
 
-        Entry(Request request) {
+        Entry(UpdateId id, Request request) {
+            this.id = id;
             this.request = request;
         }
     }
@@ -85,14 +100,17 @@ public final class KeyReservations {
     /**
      * The queues by key and update ID. No queue is empty. Only presence is read without the lock.
      */
-    private final Map<Bytes, SequencedMap<Long, Entry>> queues = new ConcurrentHashMap<>();
+    private final Map<Bytes, SequencedMap<UpdateId, Entry>> queues = new ConcurrentHashMap<>();
 
     /** Futures to complete after the lock is released, because their dependents send responses. */
     @GuardedBy("this")
     private final List<CompletableFuture<Void>> toSignal = new ArrayList<>();
 
     @GuardedBy("this")
-    private int size;
+    private final Multiset<Long> countsByOwner = HashMultiset.create();
+
+    @GuardedBy("this")
+    private final Multiset<OwnedKey> countsByKey = HashMultiset.create();
 
     @GuardedBy("this")
     private long lastSweepNanos;
@@ -118,12 +136,12 @@ public final class KeyReservations {
      *     earlier.
      * @throws RegionException ServerIsBusy, if the key or the store has too many reservations
      */
-    public CompletableFuture<Void> enqueue(Bytes key, Request request) {
+    public CompletableFuture<Void> enqueue(Bytes key, long owner, Request request) {
         CompletableFuture<Void> reachedHead = new CompletableFuture<>();
         boolean queued;
         synchronized (this) {
             sweepIfDue();
-            queued = tryEnqueue(key, request, reachedHead);
+            queued = tryEnqueue(key, new UpdateId(owner, request.updateId()), request, reachedHead);
         }
         signal();
         if (!queued) {
@@ -134,18 +152,23 @@ public final class KeyReservations {
     }
 
     @GuardedBy("this")
-    private boolean tryEnqueue(Bytes key, Request request, CompletableFuture<Void> reachedHead) {
+    private boolean tryEnqueue(
+            Bytes key, UpdateId id, Request request, CompletableFuture<Void> reachedHead) {
         Entry head = head(key);
-        SequencedMap<Long, Entry> queue = queues.getOrDefault(key, new LinkedHashMap<>());
-        Entry entry = queue.get(request.updateId());
+        SequencedMap<UpdateId, Entry> queue = queues.getOrDefault(key, new LinkedHashMap<>());
+        Entry entry = queue.get(id);
         if (entry == null) {
-            if (size >= MAX_PER_STORE || queue.size() >= MAX_PER_KEY) {
+            OwnedKey ownedKey = new OwnedKey(id.owner(), key);
+            if (countsByOwner.size() >= MAX_TOTAL
+                    || countsByOwner.count(id.owner()) >= MAX_PER_STORE
+                    || countsByKey.count(ownedKey) >= MAX_PER_KEY) {
                 return false;
             }
-            entry = new Entry(request);
-            queue.put(request.updateId(), entry);
+            entry = new Entry(id, request);
+            queue.put(id, entry);
             queues.put(key, queue);
-            size++;
+            countsByOwner.add(id.owner());
+            countsByKey.add(ownedKey);
         }
         toSignal.add(entry.reachedHead); // at most one request waits for each reservation
         entry.reachedHead = reachedHead;
@@ -159,11 +182,11 @@ public final class KeyReservations {
     }
 
     /** Starts a reservation if it is first in its queue. A repeated call does not extend it. */
-    public Grant claim(Bytes key, long updateId) {
+    public Grant claim(Bytes key, long owner, long updateId) {
         Grant grant = Grant.DENIED;
         synchronized (this) {
             Entry head = head(key);
-            if (head != null && head.request.updateId() == updateId) {
+            if (head != null && head.id.equals(new UpdateId(owner, updateId))) {
                 if (head.phase == Phase.WAITING) {
                     head.phase = Phase.HOLDING;
                     head.expiresAtNanos =
@@ -194,7 +217,7 @@ public final class KeyReservations {
      *
      * @param updateId 0 for a write that is not an update
      */
-    public boolean admitWrite(Bytes key, long updateId) {
+    public boolean admitWrite(Bytes key, long owner, long updateId) {
         if (!queues.containsKey(key)) {
             return true;
         }
@@ -206,7 +229,7 @@ public final class KeyReservations {
             } else if (updateId == 0) {
                 admitted = head.phase == Phase.WAITING || !head.request.exclusive();
             } else {
-                admitted = head.request.updateId() == updateId;
+                admitted = head.id.equals(new UpdateId(owner, updateId));
                 if (admitted && head.phase != Phase.WRITING) {
                     head.phase = Phase.WRITING;
                     head.expiresAtNanos = clock.nanoTime() + WRITE_TIMEOUT.toNanos();
@@ -222,12 +245,12 @@ public final class KeyReservations {
      *
      * @param writeApplied whether the update's write has been applied, with any result
      */
-    public void release(Bytes key, long updateId, boolean writeApplied) {
+    public void release(Bytes key, long owner, long updateId, boolean writeApplied) {
         if (!queues.containsKey(key)) {
             return;
         }
         synchronized (this) {
-            Entry entry = remove(key, updateId);
+            Entry entry = remove(key, new UpdateId(owner, updateId));
             Entry next = head(key);
             if (entry != null && entry.phase == Phase.WRITING && next != null) {
                 next.followsAppliedWrite = writeApplied;
@@ -244,23 +267,34 @@ public final class KeyReservations {
             if (head.expiresAtNanos - clock.nanoTime() > 0) {
                 return head;
             }
-            remove(key, head.request.updateId());
+            remove(key, head.id);
             expired.increment();
         }
         return null;
     }
 
     @GuardedBy("this")
-    private @Nullable Entry remove(Bytes key, long updateId) {
-        SequencedMap<Long, Entry> queue = queues.get(key);
+    private @Nullable Entry remove(Bytes key, UpdateId id) {
+        SequencedMap<UpdateId, Entry> queue = queues.get(key);
         if (queue == null) {
             return null;
         }
-        Entry entry = queue.remove(updateId);
+        boolean wasHead = queue.firstEntry().getKey().equals(id);
+        Entry entry = queue.remove(id);
         if (entry == null) {
             return null;
         }
-        size--;
+        OwnedKey ownedKey = new OwnedKey(id.owner(), key);
+        countsByOwner.remove(id.owner());
+        countsByKey.remove(ownedKey);
+        if (wasHead && queue.size() > countsByKey.count(ownedKey)) {
+            Entry other =
+                    queue.values().stream()
+                            .filter(each -> each.id.owner() != id.owner())
+                            .findFirst()
+                            .orElseThrow();
+            queue.putFirst(other.id, other);
+        }
         toSignal.add(entry.reachedHead);
         if (queue.isEmpty()) {
             queues.remove(key);

@@ -21,7 +21,7 @@ final class InFlightWrites {
     static final int MIN_BYTES = 4 * 1024;
 
     /** The part of a request ID that is the same in every attempt. */
-    private record WriteKey(long clientId, long sessionStartMillis, long sequence) {}
+    private record WriteKey(long clientId, long sessionStartMillis, long sequence, long owner) {}
 
     // bounded by WriteAdmission
     private final Map<WriteKey, CompletableFuture<ApplyResult>> outcomes =
@@ -35,7 +35,8 @@ final class InFlightWrites {
             return proposal.get();
         }
         ClientRequestId id = write.id();
-        WriteKey key = new WriteKey(id.clientId(), id.sessionStartMillis(), id.sequence());
+        WriteKey key =
+                new WriteKey(id.clientId(), id.sessionStartMillis(), id.sequence(), id.owner());
         CompletableFuture<ApplyResult> outcome = new CompletableFuture<>();
         CompletableFuture<ApplyResult> earlier = outcomes.putIfAbsent(key, outcome);
         if (earlier != null) {

@@ -6,6 +6,7 @@ import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
@@ -32,6 +33,7 @@ public final class KvHandler {
     private final KvOperations operations;
     private final ReadHandler reads;
     private final WriteHandler writes;
+    private final SessionOwners owners;
     private final ReservationHandler reservations;
     private final Authorizer authorizer;
     private final RequestMetrics localMetrics;
@@ -52,6 +54,7 @@ public final class KvHandler {
             WriteAdmission writeAdmission,
             Authorizer authorizer,
             ServerEnvironment environment,
+            ClusterVersion clusterVersion,
             Consumer<Throwable> onCorruption) {
         this.operations = new KvOperations(engine, readPool.limits().maxResponseBytes());
         this.reads = new ReadHandler(router, readPool, readConsistency, onCorruption);
@@ -61,6 +64,7 @@ public final class KvHandler {
                         router,
                         writeAdmission,
                         reads);
+        this.owners = new SessionOwners(clusterVersion);
         this.writes = new WriteHandler(router, writeAdmission, reservations, environment.clock());
         this.authorizer = authorizer;
         this.localMetrics =
@@ -115,9 +119,14 @@ public final class KvHandler {
         }
         switch (operation) {
             case KvOperation.Read<R> read -> reads.read(target, read, inFlight);
-            case KvOperation.Reserve<R> reserve -> reservations.reserve(target, reserve, inFlight);
-            case KvOperation.Write<R> write -> writes.write(target, write, inFlight);
-            case KvOperation.Resolve<R> resolve -> writes.resolve(target, resolve, inFlight);
+            case KvOperation.Reserve<R> reserve ->
+                    reservations.reserve(
+                            target, reserve, owners.of(inFlight.context().caller()), inFlight);
+            case KvOperation.Write<R> write ->
+                    writes.write(target, write, owners.of(inFlight.context().caller()), inFlight);
+            case KvOperation.Resolve<R> resolve ->
+                    writes.resolve(
+                            target, resolve, owners.of(inFlight.context().caller()), inFlight);
         }
     }
 

@@ -138,7 +138,7 @@ final class KvRequestValidator {
      *     session, which is always valid. Called only if the session starts far in the future.
      */
     static ClientRequestId requestId(
-            RequestId id, TimeSource clock, LongSupplier minSessionStartMillis) {
+            RequestId id, long owner, TimeSource clock, LongSupplier minSessionStartMillis) {
         long start = id.getSessionStartMs();
         if (Long.compareUnsigned(start, MAX_SESSION_START_SKEW_MILLIS) > 0) {
             // The limit advances with the clock because a client adopts the latest start that any
@@ -154,7 +154,7 @@ final class KvRequestValidator {
             }
         }
         return new ClientRequestId(
-                id.getClientId(), start, id.getSequence(), id.getLowestInFlight());
+                id.getClientId(), start, id.getSequence(), id.getLowestInFlight(), owner);
     }
 
     private static void rejectIfPresent(@Nullable String problem) {

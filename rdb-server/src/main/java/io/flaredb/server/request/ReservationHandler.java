@@ -47,11 +47,14 @@ final class ReservationHandler {
 
     /** Waits briefly for a reservation, and reads the key if it is granted. */
     <R> void reserve(
-            RegionContext target, KvOperation.Reserve<R> reserve, InFlightRequest<R> request) {
+            RegionContext target,
+            KvOperation.Reserve<R> reserve,
+            long owner,
+            InFlightRequest<R> request) {
         Bytes key = reserve.key();
         long updateId = reserve.reservation().updateId();
         if (reserve.reservation().duration().isZero()) {
-            reservations.release(key, updateId, false);
+            reservations.release(key, owner, updateId, false);
             request.succeed(reserve.notGranted());
             return;
         }
@@ -61,9 +64,9 @@ final class ReservationHandler {
             reserve.scope().checkWithin(region);
             granted =
                     reservations
-                            .enqueue(key, reserve.reservation())
+                            .enqueue(key, owner, reserve.reservation())
                             .orTimeout(MAX_WAIT_MILLIS, TimeUnit.MILLISECONDS)
-                            .handle((_, _) -> reservations.claim(key, updateId))
+                            .handle((_, _) -> reservations.claim(key, owner, updateId))
                             .thenCompose(grant ->
                                     switch (grant) {
                                         case DENIED -> CompletableFuture.completedFuture(false);
@@ -110,10 +113,10 @@ final class ReservationHandler {
      *
      * @throws RegionException ServerIsBusy, if an exclusive reservation blocks the write
      */
-    Command admit(KvOperation.Write<?> write) {
+    Command admit(KvOperation.Write<?> write, long owner) {
         if (!reservations.isEmpty()) {
             for (Bytes key : writtenCasKeys(write.command())) {
-                if (reservations.admitWrite(key, write.updateId())) {
+                if (reservations.admitWrite(key, owner, write.updateId())) {
                     continue;
                 }
                 if (write.updateId() == 0) {
@@ -127,8 +130,8 @@ final class ReservationHandler {
     }
 
     /** Ends the reservation of an update whose write has been applied. */
-    void onApplied(Bytes key, long updateId) {
-        reservations.release(key, updateId, true);
+    void onApplied(Bytes key, long owner, long updateId) {
+        reservations.release(key, owner, updateId, true);
     }
 
     private static Command failingSwap(Bytes key) {

@@ -41,24 +41,29 @@ final class WriteHandler {
         this.admission = admission;
     }
 
-    <R> void write(RegionContext target, KvOperation.Write<R> write, InFlightRequest<R> request) {
-        KvOperation.ResponseFactory<R> response = releasingReservation(write);
+    <R> void write(
+            RegionContext target,
+            KvOperation.Write<R> write,
+            long owner,
+            InFlightRequest<R> request) {
+        KvOperation.ResponseFactory<R> response = releasingReservation(write, owner);
         propose(
                 target,
                 write.scope(),
                 region ->
                         write.id().equals(NO_ID)
-                                ? new RaftCommand.Write(reservations.admit(write))
+                                ? new RaftCommand.Write(reservations.admit(write, owner))
                                 : new RaftCommand.IdempotentWrite(
-                                        requestId(region, write.id()),
+                                        requestId(region, write.id(), owner),
                                         clock.currentTimeMillis(),
-                                        reservations.admit(write)),
+                                        reservations.admit(write, owner)),
                 applied -> response.create(ResponseMapper.resultOf(applied), request.context()),
                 request);
     }
 
     /** Returns the write's response factory, which for an update also ends its reservation. */
-    private <R> KvOperation.ResponseFactory<R> releasingReservation(KvOperation.Write<R> write) {
+    private <R> KvOperation.ResponseFactory<R> releasingReservation(
+            KvOperation.Write<R> write, long owner) {
         KvOperation.ResponseFactory<R> response = write.response();
         long updateId = write.updateId();
         if (updateId == 0
@@ -67,19 +72,22 @@ final class WriteHandler {
             return response;
         }
         return (result, context) -> {
-            reservations.onApplied(key, updateId);
+            reservations.onApplied(key, owner, updateId);
             return response.create(result, context);
         };
     }
 
     <R> void resolve(
-            RegionContext target, KvOperation.Resolve<R> resolve, InFlightRequest<R> request) {
+            RegionContext target,
+            KvOperation.Resolve<R> resolve,
+            long owner,
+            InFlightRequest<R> request) {
         propose(
                 target,
                 resolve.scope(),
                 region ->
                         new RaftCommand.ResolveWrite(
-                                requestId(region, resolve.id()), clock.currentTimeMillis()),
+                                requestId(region, resolve.id(), owner), clock.currentTimeMillis()),
                 resolve.response(),
                 request);
     }
@@ -113,9 +121,9 @@ final class WriteHandler {
         });
     }
 
-    private ClientRequestId requestId(RegionPeer region, RequestId id) {
+    private ClientRequestId requestId(RegionPeer region, RequestId id, long owner) {
         return KvRequestValidator.requestId(
-                id, clock, () -> region.stateMachine().sessions().retainedFromMillis());
+                id, owner, clock, () -> region.stateMachine().sessions().retainedFromMillis());
     }
 
     private static DedupResult dedupResult(ApplyResult applied) {

@@ -18,7 +18,7 @@ class KvRequestValidatorTest {
 
         assertThat(
                         KvRequestValidator.requestId(
-                                        startingAt(latest + 1), TimeSource.SYSTEM, () -> 0)
+                                        startingAt(latest + 1), 0, TimeSource.SYSTEM, () -> 0)
                                 .sessionStartMillis())
                 .isEqualTo(latest + 1);
     }
@@ -29,7 +29,7 @@ class KvRequestValidatorTest {
 
         assertThat(
                         KvRequestValidator.requestId(
-                                        startingAt(start), TimeSource.SYSTEM, () -> start)
+                                        startingAt(start), 0, TimeSource.SYSTEM, () -> start)
                                 .sessionStartMillis())
                 .isEqualTo(start);
     }

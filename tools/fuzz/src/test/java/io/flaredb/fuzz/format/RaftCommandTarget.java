@@ -47,6 +47,9 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         KeyRange range = new KeyRange(Bytes.utf8("a"), Bytes.utf8("z"));
         ClientRequestId id = new ClientRequestId(1, 2, 3, 1);
         List<RaftCommand.ClientCommand> writes = new ArrayList<>();
+        ClientRequestId owned = new ClientRequestId(1, 2, 3, 1, 4);
+        writes.add(new RaftCommand.IdempotentWrite(owned, 5, new Command.RawDelete(key)));
+        writes.add(new RaftCommand.ResolveWrite(owned, 5));
         for (Command command :
                 List.of(
                         new Command.RawPut(key, value),

@@ -51,6 +51,15 @@ public final class SessionsTarget implements FuzzTarget {
                         FuzzFields.u64(1, 9, 1_024),
                         SessionKeys.block(REGION, session, 0),
                         block.encode()));
+        SessionId owned = session.withOwner(4);
+        seeds.add(
+                FuzzFields.join(
+                        SessionKeys.ownerFloor(REGION, 4),
+                        FuzzFields.u64(1),
+                        SessionKeys.session(REGION, owned),
+                        FuzzFields.u64(1, 9, 1_024),
+                        SessionKeys.block(REGION, owned, 0),
+                        block.encode()));
         return seeds;
     }
 

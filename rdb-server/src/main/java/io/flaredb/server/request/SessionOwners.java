@@ -1,0 +1,56 @@
+package io.flaredb.server.request;
+
+import com.google.common.hash.Hashing;
+import io.flaredb.kv.command.ClientRequestId;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.version.ClusterFeature;
+import io.flaredb.rpc.version.ClusterVersion;
+import java.nio.charset.StandardCharsets;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+
+/**
+ * Maps a caller to the number that owns its sessions and reservations. The number is stored in the
+ * Raft log, so the mapping must never change. Thread-safe.
+ */
+final class SessionOwners {
+    private static final int MAX_CACHED_NAMES = 4_096;
+
+    private final ClusterVersion version;
+    private final Map<String, Long> byName = new ConcurrentHashMap<>();
+
+    SessionOwners(ClusterVersion version) {
+        this.version = version;
+    }
+
+    /** Returns the owner for an authorized caller, or {@link ClientRequestId#NO_OWNER}. */
+    long of(CallerIdentity caller) {
+        boolean hasOwner =
+                switch (caller.kind()) {
+                    case ANONYMOUS, EMBEDDED -> false;
+                    case NODE -> isEnabled();
+                    // Any other user has a role. Roles and owners need the same cluster version,
+                    // and the
+                    // role may reach this store before the version does.
+                    case USER -> isEnabled() || !caller.name().equals(CallerIdentity.ROOT);
+                };
+        return hasOwner ? cached(caller.name()) : ClientRequestId.NO_OWNER;
+    }
+
+    private boolean isEnabled() {
+        return version.isEnabled(ClusterFeature.SESSION_OWNERS);
+    }
+
+    private long cached(String name) {
+        Long owner = byName.get(name);
+        if (owner == null) {
+            if (byName.size() >= MAX_CACHED_NAMES) {
+                byName.clear();
+            }
+            // The lowest bit distinguishes the result from NO_OWNER.
+            owner = Hashing.sha256().hashString(name, StandardCharsets.UTF_8).asLong() | 1;
+            byName.put(name, owner);
+        }
+        return owner;
+    }
+}
