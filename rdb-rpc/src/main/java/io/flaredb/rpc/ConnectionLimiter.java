@@ -1,5 +1,6 @@
 package io.flaredb.rpc;
 
+import java.util.function.Consumer;
 import io.grpc.Attributes;
 import io.grpc.Grpc;
 import io.grpc.Metadata;
@@ -97,9 +98,12 @@ final class ConnectionLimiter {
         this.nanoClock = nanoClock;
     }
 
-    /** Applies the limits to a server. Call it last, so that its interceptor runs first. */
-    void install(NettyServerBuilder server) {
-        server.channelFactory(ListenChannel::new)
+    /**
+ * Applies the limits to a server. Call it last, so that its interceptor runs first.
+ *
+ * @param onAccepted receives each accepted connection before any of its input is read
+ */
+    void install(NettyServerBuilder server, Consumer<Channel> onAccepted) { server.channelFactory(() -> new ListenChannel(onAccepted))
                 .addTransportFilter(new ConnectionLookup())
                 .intercept(new CallAdmission());
     }
@@ -238,15 +242,18 @@ final class ConnectionLimiter {
     }
 
     /** Counts or closes each socket before it accepts the next, so a burst cannot overshoot. */
-    private final class ListenChannel extends NioServerSocketChannel {
+    private final class ListenChannel extends NioServerSocketChannel { private final Consumer<Channel> onAccepted;
+
+ListenChannel(Consumer<Channel> onAccepted) { this.onAccepted = onAccepted; }
+
+
         @Override
         protected int doReadMessages(List<Object> accepted) throws Exception {
             int count = super.doReadMessages(accepted); // accepts at most one socket
             if (count > 0 && !tryAccept((Channel) accepted.getLast())) {
                 Channel excess = (Channel) accepted.removeLast();
                 onRejected(excess.remoteAddress());
-                excess.unsafe().closeForcibly();
-            }
+                excess.unsafe().closeForcibly(); } else if (count > 0) { onAccepted.accept((Channel) accepted.getLast()); }
             return count;
         }
     }

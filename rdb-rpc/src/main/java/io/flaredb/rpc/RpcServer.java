@@ -195,8 +195,8 @@ public final class RpcServer implements AutoCloseable {
         HealthReporter health = new HealthReporter(environment.clock()::nanoTime);
         StreamRegistry builtInStreams = new StreamRegistry(Status.OK);
         MutableHandlerRegistry internalServices = new MutableHandlerRegistry();
-        NettyServerBuilder builder =
-                NettyServerBuilder.forAddress(socketAddress, environment.serverCredentials())
+        TlsConnectionGuard tls = TlsConnectionGuard.of(environment);
+NettyServerBuilder builder = NettyServerBuilder.forAddress(socketAddress, tls == null ? environment.serverCredentials() : tls.credentials())
                         .bossEventLoopGroup(loops.group())
                         .workerEventLoopGroup(loops.group())
                         .directExecutor()
@@ -241,14 +241,15 @@ public final class RpcServer implements AutoCloseable {
                         environment.connectionLimits(),
                         keepAlive,
                         environment.clock().monotonicClock());
-        connections.install(builder);
+        connections.install(builder, tls == null ? _ -> {} : tls::add);
         Server server = builder.build();
         try {
             server.start();
         } catch (IOException e) {
             throw CannotListenException.of(address, e);
         }
-        environment.readiness().add(health::problems);
+        if (tls != null) { tls.start(loops); }
+environment.readiness().add(health::problems);
         if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
             connections.registerMetrics(
                     environment.meterRegistry(), address.withPort(server.getPort()).toString());

@@ -10,13 +10,13 @@ import javax.net.ssl.X509ExtendedTrustManager;
 
 /** Verifies each peer against the newest version of the CA file. Thread-safe. */
 final class ReloadingTrustManager extends X509ExtendedTrustManager {
-    private final Supplier<TlsMaterial> newest;
+    private final TlsFiles files;
     private final Predicate<X509Certificate> isOwn;
 
-    ReloadingTrustManager(Supplier<TlsMaterial> newest, Predicate<X509Certificate> isOwn) {
-        this.newest = newest;
-        this.isOwn = isOwn;
-    }
+    ReloadingTrustManager(TlsFiles files, Predicate<X509Certificate> isOwn) {
+        this.files = files; this.isOwn = isOwn; }
+
+TlsFiles files() { return files; }
 
     /**
      * Skips the host name check for a server that proves that it has this process's private key. A
@@ -72,6 +72,6 @@ final class ReloadingTrustManager extends X509ExtendedTrustManager {
     }
 
     private X509ExtendedTrustManager delegate() {
-        return newest.get().trustManager();
+        return files.reload().trustManager();
     }
 }

@@ -34,7 +34,7 @@ public final class TlsFiles {
     private final Consumer<TlsMaterial> check;
     private final ReloadingKeyManager keyManager = new ReloadingKeyManager(this::reload);
     private final ReloadingTrustManager trustManager =
-            new ReloadingTrustManager(this::reload, keyManager::hasPresented);
+            new ReloadingTrustManager(this, keyManager::hasPresented);
     private final AtomicLong reloads = new AtomicLong();
     private final AtomicLong failedReloads = new AtomicLong();
     private volatile TlsMaterial current;
@@ -100,12 +100,17 @@ public final class TlsFiles {
         return builder.build();
     }
 
-    /** Returns a new context for an HTTPS server or client. */
+    /** Returns the files whose {@link #serverCredentials} these are, or null. */
+public static @Nullable TlsFiles sourceOf(TlsServerCredentials credentials) {
+List<TrustManager> managers = credentials.getTrustManagers();
+return managers != null && managers.get(0) instanceof ReloadingTrustManager manager ? manager.files() : null; }
+
+/** Returns a new context for an HTTPS server or client. */
     public SSLContext sslContext() {
         try {
             SSLContext context = SSLContext.getInstance("TLS");
             context.init(new KeyManager[] {keyManager}, new TrustManager[] {trustManager}, null);
-            // A resumed session keeps the certificates of its first handshake. 0 means no limit.
+            // A resumed session keeps the certificates of its first handshake. 
             context.getServerSessionContext().setSessionTimeout(1);
             context.getClientSessionContext().setSessionTimeout(1);
             return context;
