@@ -1,6 +1,5 @@
 package io.flaredb.rpc;
 
-import java.util.function.Consumer;
 import io.grpc.Attributes;
 import io.grpc.Grpc;
 import io.grpc.Metadata;
@@ -29,6 +28,7 @@ import java.util.SequencedSet;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -99,11 +99,12 @@ final class ConnectionLimiter {
     }
 
     /**
- * Applies the limits to a server. Call it last, so that its interceptor runs first.
- *
- * @param onAccepted receives each accepted connection before any of its input is read
- */
-    void install(NettyServerBuilder server, Consumer<Channel> onAccepted) { server.channelFactory(() -> new ListenChannel(onAccepted))
+     * Applies the limits to a server. Call it last, so that its interceptor runs first.
+     *
+     * @param onAccepted receives each accepted connection before any of its input is read
+     */
+    void install(NettyServerBuilder server, Consumer<Channel> onAccepted) {
+        server.channelFactory(() -> new ListenChannel(onAccepted))
                 .addTransportFilter(new ConnectionLookup())
                 .intercept(new CallAdmission());
     }
@@ -242,10 +243,12 @@ final class ConnectionLimiter {
     }
 
     /** Counts or closes each socket before it accepts the next, so a burst cannot overshoot. */
-    private final class ListenChannel extends NioServerSocketChannel { private final Consumer<Channel> onAccepted;
+    private final class ListenChannel extends NioServerSocketChannel {
+        private final Consumer<Channel> onAccepted;
 
-ListenChannel(Consumer<Channel> onAccepted) { this.onAccepted = onAccepted; }
-
+        ListenChannel(Consumer<Channel> onAccepted) {
+            this.onAccepted = onAccepted;
+        }
 
         @Override
         protected int doReadMessages(List<Object> accepted) throws Exception {
@@ -253,7 +256,10 @@ ListenChannel(Consumer<Channel> onAccepted) { this.onAccepted = onAccepted; }
             if (count > 0 && !tryAccept((Channel) accepted.getLast())) {
                 Channel excess = (Channel) accepted.removeLast();
                 onRejected(excess.remoteAddress());
-                excess.unsafe().closeForcibly(); } else if (count > 0) { onAccepted.accept((Channel) accepted.getLast()); }
+                excess.unsafe().closeForcibly();
+            } else if (count > 0) {
+                onAccepted.accept((Channel) accepted.getLast());
+            }
             return count;
         }
     }

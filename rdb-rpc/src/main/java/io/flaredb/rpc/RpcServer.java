@@ -196,7 +196,10 @@ public final class RpcServer implements AutoCloseable {
         StreamRegistry builtInStreams = new StreamRegistry(Status.OK);
         MutableHandlerRegistry internalServices = new MutableHandlerRegistry();
         TlsConnectionGuard tls = TlsConnectionGuard.of(environment);
-NettyServerBuilder builder = NettyServerBuilder.forAddress(socketAddress, tls == null ? environment.serverCredentials() : tls.credentials())
+        NettyServerBuilder builder =
+                NettyServerBuilder.forAddress(
+                                socketAddress,
+                                tls == null ? environment.serverCredentials() : tls.credentials())
                         .bossEventLoopGroup(loops.group())
                         .workerEventLoopGroup(loops.group())
                         .directExecutor()
@@ -248,8 +251,10 @@ NettyServerBuilder builder = NettyServerBuilder.forAddress(socketAddress, tls ==
         } catch (IOException e) {
             throw CannotListenException.of(address, e);
         }
-        if (tls != null) { tls.start(loops); }
-environment.readiness().add(health::problems);
+        if (tls != null) {
+            tls.start(loops);
+        }
+        environment.readiness().add(health::problems);
         if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
             connections.registerMetrics(
                     environment.meterRegistry(), address.withPort(server.getPort()).toString());

@@ -1,9 +1,5 @@
 package io.flaredb.rpc;
 
-import io.grpc.netty.shaded.io.netty.handler.ssl.OpenSslCertificateException;
-import java.security.cert.CertificateNotYetValidException;
-import java.security.cert.CertificateExpiredException;
-import javax.net.ssl.X509TrustManager;
 import com.google.common.base.Throwables;
 import io.flaredb.proto.connect.TlsFailure;
 import io.flaredb.proto.tls.TlsFiles;
@@ -22,6 +18,7 @@ import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelInboundHandlerAdapter;
 import io.grpc.netty.shaded.io.netty.handler.ssl.ClientAuth;
 import io.grpc.netty.shaded.io.netty.handler.ssl.DelegatingSslContext;
+import io.grpc.netty.shaded.io.netty.handler.ssl.OpenSslCertificateException;
 import io.grpc.netty.shaded.io.netty.handler.ssl.OpenSslSessionContext;
 import io.grpc.netty.shaded.io.netty.handler.ssl.ReferenceCountedOpenSslEngine;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
@@ -29,6 +26,8 @@ import io.grpc.netty.shaded.io.netty.handler.ssl.SslContextBuilder;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import io.grpc.netty.shaded.io.netty.internal.tcnative.SSL;
 import java.security.cert.CertificateException;
+import java.security.cert.CertificateExpiredException;
+import java.security.cert.CertificateNotYetValidException;
 import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.time.Instant;
@@ -41,6 +40,7 @@ import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SSLEngine;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLPeerUnverifiedException;
+import javax.net.ssl.X509TrustManager;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -104,7 +104,11 @@ final class TlsConnectionGuard {
                                     SslContextBuilder.forServer(
                                             Objects.requireNonNull(tls.getKeyManagers())
                                                     .getFirst()))
-                            .trustManager(new ClientVerifier((X509TrustManager) Objects.requireNonNull(tls.getTrustManagers()).getFirst()))
+                            .trustManager(
+                                    new ClientVerifier(
+                                            (X509TrustManager)
+                                                    Objects.requireNonNull(tls.getTrustManagers())
+                                                            .getFirst()))
                             .clientAuth(ClientAuth.OPTIONAL)
                             .protocols("TLSv1.3", "TLSv1.2")
                             .sessionTimeout(1) // for the JDK's TLS, on platforms without BoringSSL
@@ -132,9 +136,12 @@ final class TlsConnectionGuard {
     }
 
     /** Checks the connections periodically until the event loops close. */
-void start(EventLoops loops) { loops.group().scheduleWithFixedDelay(this::closeOutdated, 1, 1, TimeUnit.SECONDS); }
+    void start(EventLoops loops) {
+        loops.group().scheduleWithFixedDelay(this::closeOutdated, 1, 1, TimeUnit.SECONDS);
+    }
 
-private void closeOutdated() { Instant now = Instant.now();
+    private void closeOutdated() {
+        Instant now = Instant.now();
         TlsMaterial material = files.current();
         for (Peer peer : peers) {
             String reason = peer.reasonToClose(material, now);
@@ -166,27 +173,50 @@ private void closeOutdated() { Instant now = Instant.now();
     }
 
     /**
- * Names the certificate in a rejection, and selects the TLS alert. By default, Netty reports an
- * untrusted certificate to the client as an internal error.
- */
-private record ClientVerifier(X509TrustManager delegate) implements X509TrustManager {
-// OpenSSL's X509_V_ERR codes.
-private static final int EXPIRED = 10;
-private static final int UNKNOWN_CA = 20;
+     * Names the certificate in a rejection, and selects the TLS alert. By default, Netty reports an
+     * untrusted certificate to the client as an internal error.
+     */
+    private record ClientVerifier(X509TrustManager delegate) implements X509TrustManager {
+        // OpenSSL's X509_V_ERR codes.
+        private static final int EXPIRED = 10;
+        private static final int UNKNOWN_CA = 20;
 
-@Override public void checkClientTrusted(X509Certificate[] chain, String authType) throws CertificateException {
-try { delegate.checkClientTrusted(chain, authType); } catch (CertificateException e) {
-Throwable cause = Throwables.getRootCause(e);
-boolean expired = cause instanceof CertificateExpiredException || cause instanceof CertificateNotYetValidException;
-throw new OpenSslCertificateException("certificate '%s' from '%s' %s (%s)".formatted(chain[0].getSubjectX500Principal(), chain[0].getIssuerX500Principal(), expired ? "is outside its validity period" : "is not trusted", cause.getMessage()), expired ? EXPIRED : UNKNOWN_CA);
-} }
+        @Override
+        public void checkClientTrusted(X509Certificate[] chain, String authType)
+                throws CertificateException {
+            try {
+                delegate.checkClientTrusted(chain, authType);
+            } catch (CertificateException e) {
+                Throwable cause = Throwables.getRootCause(e);
+                boolean expired =
+                        cause instanceof CertificateExpiredException
+                                || cause instanceof CertificateNotYetValidException;
+                throw new OpenSslCertificateException(
+                        "certificate '%s' from '%s' %s (%s)"
+                                .formatted(
+                                        chain[0].getSubjectX500Principal(),
+                                        chain[0].getIssuerX500Principal(),
+                                        expired
+                                                ? "is outside its validity period"
+                                                : "is not trusted",
+                                        cause.getMessage()),
+                        expired ? EXPIRED : UNKNOWN_CA);
+            }
+        }
 
-@Override public void checkServerTrusted(X509Certificate[] chain, String authType) throws CertificateException { delegate.checkServerTrusted(chain, authType); }
+        @Override
+        public void checkServerTrusted(X509Certificate[] chain, String authType)
+                throws CertificateException {
+            delegate.checkServerTrusted(chain, authType);
+        }
 
-@Override public X509Certificate[] getAcceptedIssuers() { return delegate.getAcceptedIssuers(); }
-}
+        @Override
+        public X509Certificate[] getAcceptedIssuers() {
+            return delegate.getAcceptedIssuers();
+        }
+    }
 
-/** A connection with a client certificate. */
+    /** A connection with a client certificate. */
     private static final class Peer {
         private final ChannelHandlerContext context;
         private final X509Certificate[] chain;

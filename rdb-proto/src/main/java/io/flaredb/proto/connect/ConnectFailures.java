@@ -13,7 +13,11 @@ public final class ConnectFailures {
     private ConnectFailures() {}
 
     /** Returns the reason, or null if the status is not a recognized connection failure. */
-    public static @Nullable String describe(Status status) { TlsFailure tls = TlsFailure.of(status); if (tls != null) { return tls.description(); }
+    public static @Nullable String describe(Status status) {
+        TlsFailure tls = TlsFailure.of(status);
+        if (tls != null) {
+            return tls.description();
+        }
 
         for (Throwable t = status.getCause(); t != null; t = t.getCause()) {
             if (t instanceof UnknownHostException) {

@@ -14,13 +14,20 @@ import org.jspecify.annotations.Nullable;
  * an option changes. The server has processed no request of such a connection.
  */
 public enum TlsFailure {
-    SERVER_REQUIRES_TLS("the server requires TLS; connect with the cluster's CA certificate (--tls-ca)"),
-    SERVER_WITHOUT_TLS("the server does not use TLS; connect without the TLS options, or enable TLS on the server"),
-    SERVER_NOT_TRUSTED("the server's certificate is not from a trusted CA; check the CA file (--tls-ca)"),
-    SERVER_EXPIRED("the server's certificate has expired or is not valid yet; renew it, or check the clocks"),
-    WRONG_HOST("the server's certificate is not valid for this host; connect to a name or IP address that it lists"),
-    CLIENT_EXPIRED("the server rejected the client certificate, which has expired or is not valid yet; renew it, or check the clocks"),
-    CLIENT_NOT_TRUSTED("the server rejected the client certificate; use one from a CA that the server trusts");
+    SERVER_REQUIRES_TLS(
+            "the server requires TLS; connect with the cluster's CA certificate (--tls-ca)"),
+    SERVER_WITHOUT_TLS(
+            "the server does not use TLS; connect without the TLS options, or enable TLS on the server"),
+    SERVER_NOT_TRUSTED(
+            "the server's certificate is not from a trusted CA; check the CA file (--tls-ca)"),
+    SERVER_EXPIRED(
+            "the server's certificate has expired or is not valid yet; renew it, or check the clocks"),
+    WRONG_HOST(
+            "the server's certificate is not valid for this host; connect to a name or IP address that it lists"),
+    CLIENT_EXPIRED(
+            "the server rejected the client certificate, which has expired or is not valid yet; renew it, or check the clocks"),
+    CLIENT_NOT_TRUSTED(
+            "the server rejected the client certificate; use one from a CA that the server trusts");
 
     /** The header of a TLS alert record. */
     private static final String ALERT_HEADER = "1503030002";
@@ -58,11 +65,13 @@ public enum TlsFailure {
 
     private static @Nullable TlsFailure of(Throwable cause) {
         String message = String.valueOf(cause.getMessage()).toLowerCase(Locale.ROOT);
-        if (cause instanceof CertificateExpiredException || cause instanceof CertificateNotYetValidException) {
+        if (cause instanceof CertificateExpiredException
+                || cause instanceof CertificateNotYetValidException) {
             return SERVER_EXPIRED;
         }
         if (cause instanceof CertificateException) {
-            return message.startsWith("no subject alternative") || message.startsWith("no name matching")
+            return message.startsWith("no subject alternative")
+                            || message.startsWith("no name matching")
                     ? WRONG_HOST
                     : SERVER_NOT_TRUSTED;
         }
@@ -75,7 +84,9 @@ public enum TlsFailure {
         if (message.contains("certificate_expired")) {
             return CLIENT_EXPIRED;
         }
-        return message.contains("unknown_ca") || message.contains("certificate_unknown") || message.contains("bad_certificate")
+        return message.contains("unknown_ca")
+                        || message.contains("certificate_unknown")
+                        || message.contains("bad_certificate")
                 ? CLIENT_NOT_TRUSTED
                 : null;
     }

@@ -4,7 +4,6 @@ import java.net.Socket;
 import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.util.function.Predicate;
-import java.util.function.Supplier;
 import javax.net.ssl.SSLEngine;
 import javax.net.ssl.X509ExtendedTrustManager;
 
@@ -14,9 +13,13 @@ final class ReloadingTrustManager extends X509ExtendedTrustManager {
     private final Predicate<X509Certificate> isOwn;
 
     ReloadingTrustManager(TlsFiles files, Predicate<X509Certificate> isOwn) {
-        this.files = files; this.isOwn = isOwn; }
+        this.files = files;
+        this.isOwn = isOwn;
+    }
 
-TlsFiles files() { return files; }
+    TlsFiles files() {
+        return files;
+    }
 
     /**
      * Skips the host name check for a server that proves that it has this process's private key. A

@@ -101,16 +101,19 @@ public final class TlsFiles {
     }
 
     /** Returns the files whose {@link #serverCredentials} these are, or null. */
-public static @Nullable TlsFiles sourceOf(TlsServerCredentials credentials) {
-List<TrustManager> managers = credentials.getTrustManagers();
-return managers != null && managers.get(0) instanceof ReloadingTrustManager manager ? manager.files() : null; }
+    public static @Nullable TlsFiles sourceOf(TlsServerCredentials credentials) {
+        List<TrustManager> managers = credentials.getTrustManagers();
+        return managers != null && managers.get(0) instanceof ReloadingTrustManager manager
+                ? manager.files()
+                : null;
+    }
 
-/** Returns a new context for an HTTPS server or client. */
+    /** Returns a new context for an HTTPS server or client. */
     public SSLContext sslContext() {
         try {
             SSLContext context = SSLContext.getInstance("TLS");
             context.init(new KeyManager[] {keyManager}, new TrustManager[] {trustManager}, null);
-            // A resumed session keeps the certificates of its first handshake. 
+            // A resumed session keeps the certificates of its first handshake.
             context.getServerSessionContext().setSessionTimeout(1);
             context.getClientSessionContext().setSessionTimeout(1);
             return context;
