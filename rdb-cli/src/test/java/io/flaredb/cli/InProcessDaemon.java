@@ -25,14 +25,13 @@ public final class InProcessDaemon implements AutoCloseable {
     private final CompletableFuture<Integer> exitCode = new CompletableFuture<>();
     private final Thread thread;
 
-    private InProcessDaemon(String... args) {
+    private InProcessDaemon(PrintStream log, String... args) {
         CliEnvironment environment =
                 new CliEnvironment(
                         InputStream.nullInputStream(),
                         new StdoutWriter(out),
                         new PrintStream(err, true, UTF_8),
-                        // The log would contain the events of concurrent tests.
-                        new PrintStream(OutputStream.nullOutputStream(), true, UTF_8),
+                        log,
                         Map.of());
         thread =
                 Thread.ofPlatform()
@@ -49,7 +48,16 @@ public final class InProcessDaemon implements AutoCloseable {
 
     /** Starts the command without waiting for it. */
     public static InProcessDaemon launch(String... args) {
-        return new InProcessDaemon(args);
+        // The log would contain the events of concurrent tests.
+        return new InProcessDaemon(
+                new PrintStream(OutputStream.nullOutputStream(), true, UTF_8), args);
+    }
+
+    /** Like {@link #start}, for an isolated test that reads the log of the whole process. */
+    public static InProcessDaemon startLoggingTo(PrintStream log, String... args) {
+        InProcessDaemon process = new InProcessDaemon(log, args);
+        process.awaitReady();
+        return process;
     }
 
     /** Returns when the command is ready or has exited. */

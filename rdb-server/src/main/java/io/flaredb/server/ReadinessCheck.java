@@ -4,6 +4,7 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.raft.GroupState;
+import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.region.RegionPeer;
@@ -21,6 +22,7 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /**
  * Decides when a starting store is ready: each of its replicas has found its leader, and has
@@ -32,6 +34,8 @@ import org.slf4j.LoggerFactory;
  */
 final class ReadinessCheck {
     private static final Logger log = LoggerFactory.getLogger(ReadinessCheck.class);
+    private static final LogBurstLimiter SKIP_LOG =
+            new LogBurstLimiter(log, Level.WARN, "regions that cannot be joined");
 
     private static final long PD_QUERY_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
 
@@ -138,7 +142,7 @@ final class ReadinessCheck {
         leaderlessNanos.forEach((region, nanos) -> {
             String reason = reasonToSkip(region, running, nanos);
             if (reason != null) {
-                log.warn(
+                SKIP_LOG.log(
                         "not waiting for region {} before reporting ready: {}",
                         region.id(),
                         reason);

@@ -34,6 +34,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /** Serves a {@link StoreNode} over gRPC as a member of a cluster. Thread-safe. */
 public final class StoreServer implements AutoCloseable {
@@ -64,6 +65,7 @@ public final class StoreServer implements AutoCloseable {
     private final KvProxy proxy;
 
     private volatile boolean addressVerified;
+    private volatile String loggedWait = ""; // a node calls join() repeatedly
     private volatile @Nullable Thread backgroundJoin; // set if the store was ready before bootstrap
 
     private StoreServer(
@@ -271,7 +273,7 @@ public final class StoreServer implements AutoCloseable {
     }
 
     private void joinInBackground() {
-        log.warn(
+        log.info(
                 "reporting ready without regions, so that the remaining initial stores can be started");
         backgroundJoin =
                 Thread.ofPlatform()
@@ -299,7 +301,7 @@ public final class StoreServer implements AutoCloseable {
     private boolean join(@Nullable Duration bootstrapTimeout) {
         long startNanos = System.nanoTime();
         long deadlineNanos = startNanos + options.joinTimeout().toNanos();
-        String logged = "";
+
         while (true) {
             String waitingFor;
             String detail = "";
@@ -358,9 +360,14 @@ public final class StoreServer implements AutoCloseable {
                             ? waitingFor + "; a new cluster needs 'flaredb init'"
                             : waitingFor);
             boolean shouldLog = System.nanoTime() - startNanos >= LOG_WAIT_AFTER_NANOS;
-            if (shouldLog && !waitingFor.equals(logged)) {
-                log.warn("waiting for {}{}", waitingFor, detail);
-                logged = waitingFor;
+            if (shouldLog && !waitingFor.equals(loggedWait)) {
+                // A new cluster normally waits for its other stores, or for 'flaredb init'.
+                boolean isNormal =
+                        detail.isEmpty()
+                                || (options.pdCandidate() && node.identity().clusterId() == 0);
+                log.atLevel(isNormal ? Level.INFO : Level.WARN)
+                        .log("waiting for {}{}", waitingFor, detail);
+                loggedWait = waitingFor;
             }
             LockSupport.parkNanos(JOIN_RETRY_NANOS);
             if (Thread.interrupted()) {
@@ -372,6 +379,7 @@ public final class StoreServer implements AutoCloseable {
     /** Returns false if the store has failed or the thread was interrupted before it was ready. */
     private boolean awaitReadiness() {
         ReadinessCheck check = new ReadinessCheck(node, pd, grace(options), System::nanoTime);
+        Level level = Level.INFO; // catching up normally takes a few seconds
         long nextLogNanos = System.nanoTime() + LOG_WAIT_AFTER_NANOS;
         while (!failed.get() && !Thread.currentThread().isInterrupted()) {
             if (check.isReady()) {
@@ -379,7 +387,8 @@ public final class StoreServer implements AutoCloseable {
             }
             server.setWaitingFor(check.describePending());
             if (System.nanoTime() - nextLogNanos >= 0) {
-                log.warn("not ready yet: waiting for {}", check.describePending());
+                log.atLevel(level).log("not ready yet: waiting for {}", check.describePending());
+                level = Level.WARN;
                 nextLogNanos = System.nanoTime() + LOG_WAIT_INTERVAL_NANOS;
             }
             LockSupport.parkNanos(READY_CHECK_NANOS);

@@ -5,12 +5,15 @@ import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.StringJoiner;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
@@ -184,6 +187,27 @@ public final class Configuration {
             }
         }
         return settings;
+    }
+
+    /** Returns the effective settings on one line, grouped by their sources. */
+    public String summary() {
+        Map<String, StringJoiner> bySource = new LinkedHashMap<>();
+        List<Setting> settings = new ArrayList<>(settings());
+        settings.sort(Comparator.comparing(Setting::layer).reversed());
+        for (Setting setting : settings) {
+            String source =
+                    switch (setting.layer()) {
+                        case FLAG -> "flags";
+                        case ENVIRONMENT -> "environment";
+                        case FILE -> "file " + setting.source();
+                        case DEFAULT -> "defaults";
+                    };
+            bySource.computeIfAbsent(source, _ -> new StringJoiner(" ", source + ": ", ""))
+                    .add(setting.key().name() + '=' + setting.value());
+        }
+        return bySource.values().stream()
+                .map(StringJoiner::toString)
+                .collect(Collectors.joining("; "));
     }
 
     /**

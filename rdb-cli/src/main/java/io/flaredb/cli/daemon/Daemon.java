@@ -1,6 +1,7 @@
 package io.flaredb.cli.daemon;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.cli.logging.ServerLog;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.Diagnostics;
 import io.flaredb.cli.output.ExitCode;
@@ -44,6 +45,12 @@ public final class Daemon {
     @GuardedBy("this")
     private @Nullable Thread startingThread;
 
+    private final ServerLog log;
+
+    Daemon(ServerLog log) {
+        this.log = log;
+    }
+
     /** Shuts the process down with exit code 1. Any server thread may call it. */
     public void fail(Throwable reason) {
         shutdown.completeExceptionally(reason);
@@ -78,6 +85,7 @@ public final class Daemon {
             Servers servers = startServers(start);
             return servers == null ? ExitCode.OK : serve(environment, servers);
         } finally {
+            log.flush(); // the shutdown hook halts the JVM next
             closed.countDown();
             try {
                 Runtime.getRuntime().removeShutdownHook(shutdownHook);
@@ -119,6 +127,8 @@ public final class Daemon {
         if (!shutdown.isDone()) { // do not announce servers that are about to stop
             environment.out().print(servers.readyLine() + '\n');
             environment.out().flush();
+            // Omits the word "ready", for which scripts may search both streams.
+            LOG.info("serving: {}", servers.readyLine().replaceFirst(".*? ready: ", ""));
         }
         Throwable failure = null;
         try {
@@ -135,16 +145,20 @@ public final class Daemon {
         try {
             if (failure != null) {
                 LOG.debug("fatal error", failure);
+                log.beforeErrorMessage(failure);
                 Diagnostics.print(environment.err(), "fatal error: " + failure.getMessage());
+            } else {
+                LOG.info("stopping");
             }
-            LOG.info("stopping");
             servers.close().run();
         } finally {
             if (halt != null) {
                 halt.interrupt();
             }
         }
-        LOG.info("stopped");
+        if (failure == null) {
+            LOG.info("stopped");
+        }
         return code;
     }
 

@@ -2,8 +2,8 @@ package io.flaredb.cli.daemon;
 
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.config.Configuration;
-import io.flaredb.cli.logging.LogLevel;
-import io.flaredb.cli.logging.Logging;
+import io.flaredb.cli.logging.LogOptions;
+import io.flaredb.cli.logging.ServerLog;
 import io.flaredb.cli.monitor.HttpOptions;
 import io.flaredb.cli.monitor.MonitoringServer;
 import io.flaredb.cli.output.CliEnvironment;
@@ -107,16 +107,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
                             + " auto.")
     private Polling polling;
 
-    @Option(
-            names = "--log-level",
-            paramLabel = "LEVEL",
-            order = 100,
-            converter = LogLevel.Converter.class,
-            completionCandidates = LogLevel.Converter.class,
-            description =
-                    "Level of the log on stderr: off, error, warn, info or debug. Default:"
-                            + " $FLAREDB_LOG_LEVEL, or warn.")
-    private @Nullable LogLevel logLevel;
+    @Mixin protected LogOptions logOptions;
 
     @Option(
             names = ParentProcessMonitor.OPTION,
@@ -136,7 +127,30 @@ public abstract class DaemonCommand implements Callable<Integer> {
         Configuration configuration = configure();
         check(configuration);
         CliEnvironment environment = CliEnvironment.of(spec);
-        Logging.configure(logLevel(environment), environment.log());
+        try (ServerLog log =
+                logOptions.start(environment.log(), spec.findOption("--data-dir").getValue())) {
+            try {
+                logStart(configuration);
+                return run(environment, new Daemon(log)).number();
+            } catch (RuntimeException | Error e) {
+                log.beforeErrorMessage(e);
+                throw e;
+            }
+        }
+    }
+
+    private void logStart(Configuration configuration) {
+        LOG.info(
+                "starting {}: {}, pid {}, CPU cores {}, maximum heap {} MiB",
+                spec.name(),
+                spec.root().version()[0],
+                ProcessHandle.current().pid(),
+                Runtime.getRuntime().availableProcessors(),
+                Runtime.getRuntime().maxMemory() >> 20);
+        LOG.info("configuration: {}", configuration.summary());
+    }
+
+    private ExitCode run(CliEnvironment environment, Daemon daemon) {
         if (child) {
             ParentProcessMonitor.start(environment.in());
         }
@@ -144,7 +158,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
             BusyPoll.allow();
         }
         try {
-            return serve(environment).number();
+            return serve(environment, daemon);
         } finally {
             if (monitoring != null) {
                 monitoring.close();
@@ -175,6 +189,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
         try {
             checkOptions();
             checkSecurity();
+            logOptions.check();
         } catch (ParameterException e) {
             throw new ParameterException(
                     spec.commandLine(), configuration.explain(String.valueOf(e.getMessage())), e);
@@ -212,12 +227,9 @@ public abstract class DaemonCommand implements Callable<Integer> {
     }
 
     /** Returns these options as arguments for a child process. */
-    protected final List<String> arguments(CliEnvironment environment) {
-        List<String> arguments =
-                new ArrayList<>(
-                        List.of(
-                                "--busy-poll=" + Converters.Choice.name(polling),
-                                "--log-level=" + Converters.Choice.name(logLevel(environment))));
+    protected final List<String> arguments() {
+        List<String> arguments = new ArrayList<>(logOptions.arguments());
+        arguments.add("--busy-poll=" + Converters.Choice.name(polling));
         if (maxConnections != null) {
             arguments.add("--max-connections=" + maxConnections);
         }
@@ -284,12 +296,6 @@ public abstract class DaemonCommand implements Callable<Integer> {
         }
     }
 
-    private LogLevel logLevel(CliEnvironment environment) {
-        return logLevel != null
-                ? logLevel
-                : LogLevel.ofEnvironment(environment.variables(), LogLevel.WARN);
-    }
-
-    /** Starts the servers and runs them in a {@link Daemon}. */
-    protected abstract ExitCode serve(CliEnvironment environment);
+    /** Starts the servers and runs them in the daemon. */
+    protected abstract ExitCode serve(CliEnvironment environment, Daemon daemon);
 }

@@ -59,11 +59,10 @@ public final class PdCommand extends DaemonCommand {
     }
 
     @Override
-    protected ExitCode serve(CliEnvironment environment) {
+    protected ExitCode serve(CliEnvironment environment, Daemon daemon) {
 
         ServerAddress address = addressOptions.address(PdOption.DEFAULT);
         List<HostAndPort> joinList = joinList();
-        Daemon daemon = new Daemon();
         return daemon.run(environment, () -> start(address, dataDir, joinList, daemon));
     }
 

@@ -70,9 +70,8 @@ public final class ServerCommand extends DaemonCommand {
     }
 
     @Override
-    protected ExitCode serve(CliEnvironment environment) {
+    protected ExitCode serve(CliEnvironment environment, Daemon daemon) {
         ServerAddress address = addressOptions.address(DEFAULT_ADDRESS);
-        Daemon daemon = new Daemon();
         return daemon.run(environment, () -> start(address, daemon));
     }
 

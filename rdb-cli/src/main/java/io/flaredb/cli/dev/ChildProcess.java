@@ -94,7 +94,11 @@ final class ChildProcess {
         if (!ready.isDone() && line.startsWith(Diagnostics.PREFIX)) {
             startupError = line.substring(Diagnostics.PREFIX.length()); // reported by the parent
         } else {
-            err.print(name + ": " + line + '\n');
+            // A JSON line receives the name as a field, so that it stays valid.
+            err.print(
+                    line.startsWith("{\"")
+                            ? "{\"node\":\"" + name + "\"," + line.substring(1) + '\n'
+                            : name + ": " + line + '\n');
             err.flush();
         }
     }

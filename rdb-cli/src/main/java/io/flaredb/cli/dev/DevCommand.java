@@ -31,7 +31,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -98,17 +97,15 @@ public final class DevCommand extends DaemonCommand {
     }
 
     @Override
-    protected ExitCode serve(CliEnvironment environment) {
+    protected ExitCode serve(CliEnvironment environment, Daemon daemon) {
         DevDirectory directory = new DevDirectory(dataDir);
         if (nodes == 1) {
             ServerAddress address = addressOptions.address(ServerCommand.DEFAULT_ADDRESS);
 
-            Daemon daemon = new Daemon();
             return daemon.run(environment, () -> startInThisProcess(address, directory, daemon));
         }
         List<ServerAddress> addresses = nodeAddresses();
 
-        Daemon daemon = new Daemon();
         return daemon.run(
                 environment, () -> startProcesses(environment, addresses, directory, daemon));
     }
@@ -205,7 +202,7 @@ public final class DevCommand extends DaemonCommand {
             List<ServerAddress> addresses,
             DevDirectory directory,
             Daemon daemon) {
-        List<String> arguments = nodeArguments(environment, addresses);
+        List<String> arguments = nodeArguments(addresses);
         List<String> httpArguments = IntStream.range(0, nodes).mapToObj(http::argument).toList();
         int replicas = Math.min(nodes, InitCommand.DEFAULT_REPLICAS);
         int pdMembers = replicas == InitCommand.DEFAULT_REPLICAS ? replicas : 1;
@@ -218,11 +215,10 @@ public final class DevCommand extends DaemonCommand {
         DevCluster cluster = new DevCluster(environment);
         try {
             for (int i = 0; i < nodes; i++) {
-                cluster.startNode(
-                        addresses.get(i),
-                        directory.node(i + 1),
-                        Stream.concat(arguments.stream(), Stream.of(httpArguments.get(i)))
-                                .toList());
+                List<String> own = new ArrayList<>(arguments);
+                own.add(httpArguments.get(i));
+                own.addAll(logOptions.auditArguments("node-" + (i + 1)));
+                cluster.startNode(addresses.get(i), directory.node(i + 1), own);
             }
             cluster.awaitNodes(() ->
                     init.initIfNew(
@@ -247,8 +243,8 @@ public final class DevCommand extends DaemonCommand {
                 : FlareDbOptions.defaults().withCredentials(files.channelCredentials());
     }
 
-    private List<String> nodeArguments(CliEnvironment environment, List<ServerAddress> addresses) {
-        List<String> arguments = new ArrayList<>(arguments(environment));
+    private List<String> nodeArguments(List<ServerAddress> addresses) {
+        List<String> arguments = new ArrayList<>(arguments());
         arguments.add(
                 addresses.stream()
                         .map(address -> address.advertised().toString())

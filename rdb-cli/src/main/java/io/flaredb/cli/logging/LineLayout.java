@@ -5,7 +5,9 @@ import ch.qos.logback.classic.spi.IThrowableProxy;
 import ch.qos.logback.classic.spi.ThrowableProxyUtil;
 import ch.qos.logback.core.LayoutBase;
 import io.flaredb.cli.output.Diagnostics;
-import java.time.temporal.ChronoUnit;
+import java.time.format.DateTimeFormatter;
+import java.time.format.DateTimeFormatterBuilder;
+import java.util.StringJoiner;
 
 /**
  * Formats a log event as one line: {@code 2026-11-22T07:38:00.123Z WARN logger: message: cause}.
@@ -14,6 +16,10 @@ import java.time.temporal.ChronoUnit;
  * Thread-safe.
  */
 final class LineLayout extends LayoutBase<ILoggingEvent> {
+    /** Has a fixed width, unlike {@link java.time.Instant#toString}, so that lines sort by time. */
+    static final DateTimeFormatter TIME =
+            new DateTimeFormatterBuilder().appendInstant(3).toFormatter();
+
     private final boolean stackTraces;
 
     /**
@@ -26,20 +32,35 @@ final class LineLayout extends LayoutBase<ILoggingEvent> {
     @Override
     public String doLayout(ILoggingEvent event) {
         StringBuilder line = new StringBuilder(160);
-        line.append(event.getInstant().truncatedTo(ChronoUnit.MILLIS));
+        line.append(TIME.format(event.getInstant()));
         line.append(' ').append(event.getLevel()).append(' ').append(event.getLoggerName());
         line.append(": ").append(Diagnostics.oneLine(event.getFormattedMessage()));
+        if (event.getKeyValuePairs() != null) {
+            event.getKeyValuePairs()
+                    .forEach(pair ->
+                            line.append(' ')
+                                    .append(Diagnostics.oneLine(pair.key + '=' + pair.value)));
+        }
         IThrowableProxy thrown = event.getThrowableProxy();
-        for (IThrowableProxy cause = thrown; cause != null; cause = cause.getCause()) {
-            line.append(": ").append(cause.getClassName());
-            if (cause.getMessage() != null) {
-                line.append(": ").append(Diagnostics.oneLine(cause.getMessage()));
-            }
+        if (thrown != null) {
+            line.append(": ").append(causes(thrown));
         }
         line.append('\n');
         if (stackTraces && thrown != null) {
             line.append(ThrowableProxyUtil.asString(thrown));
         }
         return line.toString();
+    }
+
+    /** Describes an exception and its causes on one line. */
+    static String causes(IThrowableProxy thrown) {
+        StringJoiner chain = new StringJoiner(": ");
+        for (IThrowableProxy cause = thrown; cause != null; cause = cause.getCause()) {
+            chain.add(cause.getClassName());
+            if (cause.getMessage() != null) {
+                chain.add(Diagnostics.oneLine(cause.getMessage()));
+            }
+        }
+        return chain.toString();
     }
 }

@@ -14,7 +14,7 @@ public enum LogLevel {
     ERROR,
     /** Also abnormal conditions that the process tolerates. */
     WARN,
-    /** Also routine events. */
+    /** Also routine events, such as leader changes and repairs. */
     INFO,
     /** All events, with stack traces. */
     DEBUG;

@@ -4,8 +4,8 @@ import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
 import ch.qos.logback.classic.LoggerContext;
 import ch.qos.logback.classic.spi.ILoggingEvent;
-import ch.qos.logback.core.OutputStreamAppender;
-import ch.qos.logback.core.encoder.LayoutWrappingEncoder;
+import ch.qos.logback.core.Appender;
+import ch.qos.logback.core.AppenderBase;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
@@ -32,11 +32,29 @@ public final class Logging {
     private Logging() {}
 
     /**
-     * Replaces the previous configuration.
+     * Replaces the previous configuration with a text log that the logging threads write directly.
      *
      * @param level the level of FlareDB's loggers; libraries never log below {@code WARN}
      */
-    public static synchronized void configure(LogLevel level, PrintStream err) {
+    public static void configure(LogLevel level, PrintStream err) {
+        LineLayout layout = new LineLayout(level == LogLevel.DEBUG);
+        Appender<ILoggingEvent> appender =
+                new AppenderBase<>() {
+                    @Override
+                    protected void append(ILoggingEvent event) {
+                        print(err, layout.doLayout(event));
+                    }
+                };
+        appender.start();
+        configure(level, appender);
+    }
+
+    static void print(PrintStream err, String line) {
+        err.writeBytes(line.getBytes(StandardCharsets.UTF_8));
+        err.flush();
+    }
+
+    static synchronized void configure(LogLevel level, Appender<ILoggingEvent> appender) {
         LoggerContext context = awaitContext();
         boolean debug = level == LogLevel.DEBUG;
         Level threshold = Level.toLevel(level.name());
@@ -45,29 +63,17 @@ public final class Logging {
         context.getLogger("io.flaredb").setLevel(threshold);
         DEBUG_ONLY.forEach(
                 name -> context.getLogger(name).setLevel(debug ? Level.WARN : Level.OFF));
-        root.detachAppender(APPENDER); // stopping the appender would close its stream
-        root.addAppender(appender(context, err, debug));
+        appender.setName(APPENDER);
+        appender.setContext(context);
+        root.detachAppender(APPENDER);
+        root.addAppender(appender);
     }
 
     /** SLF4J returns a substitute factory while another thread is initializing it. */
-    private static LoggerContext awaitContext() {
+    static LoggerContext awaitContext() {
         while (LoggerFactory.getILoggerFactory() instanceof SubstituteLoggerFactory) {
             LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(1));
         }
         return (LoggerContext) LoggerFactory.getILoggerFactory();
-    }
-
-    private static OutputStreamAppender<ILoggingEvent> appender(
-            LoggerContext context, PrintStream err, boolean stackTraces) {
-        LayoutWrappingEncoder<ILoggingEvent> encoder = new LayoutWrappingEncoder<>();
-        encoder.setLayout(new LineLayout(stackTraces));
-        encoder.setCharset(StandardCharsets.UTF_8);
-        OutputStreamAppender<ILoggingEvent> appender = new OutputStreamAppender<>();
-        appender.setName(APPENDER);
-        appender.setContext(context);
-        appender.setEncoder(encoder);
-        appender.setOutputStream(err);
-        appender.start();
-        return appender;
     }
 }

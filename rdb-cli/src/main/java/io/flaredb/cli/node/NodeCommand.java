@@ -72,10 +72,9 @@ public final class NodeCommand extends DaemonCommand {
     }
 
     @Override
-    protected ExitCode serve(CliEnvironment environment) {
+    protected ExitCode serve(CliEnvironment environment, Daemon daemon) {
         ServerAddress address = addressOptions.address(PdOption.DEFAULT);
         List<HostAndPort> joinList = parseJoinList(join);
-        Daemon daemon = new Daemon();
         return daemon.run(environment, () -> start(address, joinList, daemon));
     }
 

@@ -177,7 +177,7 @@ final class NodeServer implements AutoCloseable {
     private void joinCluster() {
         if (clusterId() == 0) {
             LOG.info(
-                    "listening on {}; waiting until --join leads to a cluster",
+                    "listening on {}; waiting until --join leads to a cluster; a new cluster needs 'flaredb init'",
                     addresses().listen());
         }
         while (!failed) {

@@ -193,6 +193,32 @@ class ConfigurationTest {
     }
 
     @Test
+    void aListReplacesTheListOfALowerLayer() throws IOException {
+        Files.writeString(file, "tls-node-names = ['a', 'b']");
+        assertThat(
+                        lines(
+                                run(
+                                        Map.of(),
+                                        "config print --tls-node-names=c --tls-node-names=d --config="
+                                                + file)))
+                .contains("tls-node-names = [\"c\", \"d\"] # --tls-node-names");
+        assertThat(run(Map.of(), "config check pd --data-dir=d --config=" + file).err())
+                .contains("--tls-ca is missing");
+    }
+
+    @Test
+    void checkRequiresTlsOrInsecureOffLoopback() throws IOException {
+        Files.writeString(file, "addr = '192.0.2.1:1'");
+        String check = "config check pd --data-dir=d --config=" + file;
+        assertThat(run(Map.of(), check).err()).contains("requires TLS");
+        assertThat(run(Map.of("FLAREDB_INSECURE", "true"), check).exitCode()).isZero();
+        assertThat(
+                        run(Map.of(), check + " --tls-ca=no.crt --tls-cert=no.crt --tls-key=no.key")
+                                .err())
+                .contains("no.crt");
+    }
+
+    @Test
     void acceptsLabelsAsATable() throws IOException {
         Files.writeString(file, "join = []\n[labels]\nzone = 'a'\nrack = 7\n");
 

@@ -43,7 +43,8 @@ class AotCacheIT {
                         "--addr=127.0.0.1:0",
                         "--data-dir=" + directory.resolve("pd"))) {
             server.awaitReady();
-            assertThat(server.terminate().stderr()).isEmpty();
+            assertThat(server.terminate().stderr().lines())
+                    .allMatch(line -> line.contains(" INFO io.flaredb."));
         }
         assertThat(Files.readAllLines(classes)).anyMatch(AotCacheIT::isCachedFlareDbClass);
     }

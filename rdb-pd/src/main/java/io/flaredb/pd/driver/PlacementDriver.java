@@ -37,6 +37,7 @@ import io.flaredb.rpc.monitor.MetricGroup;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.slf4j.LoggerFactory;
 
 /**
  * The leader of the placement driver (PD) during one term: allocates timestamps, keeps the store
@@ -77,6 +78,7 @@ public final class PlacementDriver implements AutoCloseable {
     private final MetadataStore state;
     private final HeartbeatTracker liveness;
     private final StoreMonitor storeMonitor;
+    private final StoreEventLog storeEvents;
     private final HeartbeatTracker waiting; // stores waiting for bootstrap
     private final RegionStatsCache regionStats;
     private final ClusterBootstrap bootstrap;
@@ -103,6 +105,11 @@ public final class PlacementDriver implements AutoCloseable {
         this.liveness = new HeartbeatTracker(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.storeMonitor =
                 new StoreMonitor(liveness, HEARTBEAT_TIMEOUT, options.maxStoreDownTime());
+        this.storeEvents =
+                new StoreEventLog(
+                        LoggerFactory.getLogger(StoreEventLog.class),
+                        storeMonitor,
+                        state.current());
         this.waiting = new HeartbeatTracker(environment.clock()::nanoTime, BOOTSTRAP_WAIT_TIMEOUT);
         this.regionStats = new RegionStatsCache(environment.clock()::nanoTime, HEARTBEAT_TIMEOUT);
         this.bootstrap = new ClusterBootstrap(waiting::isUp);
@@ -319,6 +326,23 @@ public final class PlacementDriver implements AutoCloseable {
      * #storeHeartbeat}: it succeeds even if the disk is stalled or failing.
      */
     public void markStoreUp(StoreHeartbeatRequest request) {
+        var _ =
+                storeEvents.handleHeartbeat(
+                        request.getStoreId(),
+                        request.getIncarnation(),
+                        0,
+                        () -> {
+                            acceptStoreHeartbeat(request);
+                            return request;
+                        });
+    }
+
+    /** Logs the stores whose state has changed since the previous call. Call it periodically. */
+    public void logStoreChanges() {
+        storeEvents.observe(state.current());
+    }
+
+    private void acceptStoreHeartbeat(StoreHeartbeatRequest request) {
         requireCluster(request.getClusterId());
         RequestLimits.check(request);
         StoreRecord store = requireActive(state.current(), request.getStoreId());
@@ -341,6 +365,14 @@ public final class PlacementDriver implements AutoCloseable {
      * @return the next instruction of the region's scheduler step, if it has one
      */
     public RegionHeartbeatResponse regionHeartbeat(RegionHeartbeatRequest request) {
+        return storeEvents.handleHeartbeat(
+                request.getLeader().getStoreId(),
+                request.getIncarnation(),
+                request.getRegion().getId(),
+                () -> acceptRegionHeartbeat(request));
+    }
+
+    private RegionHeartbeatResponse acceptRegionHeartbeat(RegionHeartbeatRequest request) {
         requireCluster(request.getClusterId());
         RequestLimits.check(request);
         RegionHeartbeatHandler handler = new RegionHeartbeatHandler(request);

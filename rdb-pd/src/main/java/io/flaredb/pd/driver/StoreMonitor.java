@@ -50,6 +50,15 @@ final class StoreMonitor {
                 : StoreState.STORE_STATE_DISCONNECTED;
     }
 
+    /** Returns whether a store is disconnected for another reason than the start of this term. */
+    boolean hasMissedHeartbeats(long storeId) {
+        return unresponsiveNanos(storeId) > disconnectedNanos;
+    }
+
+    long unresponsiveNanos(long storeId) {
+        return liveness.unresponsiveNanos(storeId);
+    }
+
     /**
      * Records a heartbeat. The change is empty unless the log position, which detects a rolled-back
      * store, the store's ability to write or its version has changed.

@@ -9,6 +9,7 @@ import io.flaredb.pd.schedule.Step;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.ScheduledStep;
 import io.flaredb.proto.pd.StoreLifecycle;
+import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.storage.RawEntry;
 import java.util.ArrayList;
 import java.util.List;
@@ -16,10 +17,13 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /** Computes the metadata change of one run of the schedulers. */
 final class SchedulingRound {
     private static final Logger log = LoggerFactory.getLogger(SchedulingRound.class);
+    private static final LogBurstLimiter START_LOG =
+            new LogBurstLimiter(log, Level.INFO, "started scheduler steps");
 
     private final List<RawEntry> records = new ArrayList<>();
     private ClusterState state;
@@ -41,7 +45,7 @@ final class SchedulingRound {
         for (Step step : planned) {
             ScheduledStep stored = StepMapper.toProto(step, nowMillis);
             if (steps.putIfAbsent(step.regionId(), stored) == null) {
-                log.info("{}: started", describe(stored));
+                START_LOG.log("{}: started", describe(stored));
                 records.add(MetadataCodec.step(stored));
             }
         }

@@ -10,6 +10,7 @@ import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
 import io.flaredb.proto.pd.ReplacePeer;
 import io.flaredb.proto.pd.ScheduledStep;
+import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.TimeSource;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -23,6 +24,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /**
  * Runs the schedulers and executes their steps during one term of the placement driver.
@@ -32,6 +34,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class StepCoordinator {
     private static final Logger log = LoggerFactory.getLogger(StepCoordinator.class);
+    private static final LogBurstLimiter END_LOG =
+            new LogBurstLimiter(log, Level.INFO, "ended scheduler steps");
 
     private static final Duration ROUND_INTERVAL = Duration.ofSeconds(1);
 
@@ -211,6 +215,6 @@ public final class StepCoordinator {
             return new Change(state.withSteps(steps), List.of(MetadataCodec.endedStep(regionId)));
         });
         attempts.remove(regionId);
-        log.info("{}: {}", SchedulingRound.describe(step), outcome);
+        END_LOG.log("{}: {}", SchedulingRound.describe(step), outcome);
     }
 }

@@ -99,6 +99,7 @@ public final class MembershipManager implements AutoCloseable {
             maintainer = null;
             return false;
         }
+        term.driver().logStoreChanges();
         if (maintainer == null || !maintainer.belongsTo(term)) {
             maintainer = new MemberMaintainer(node, term, join);
             roundsInTerm = 0;

@@ -130,9 +130,6 @@ final class LeadershipMonitor implements GroupListener {
                 throw e;
             }
             firstTerm.complete(null);
-            if (!group.canReadLocally()) {
-                LOG.info("this member leads the placement driver in term {}", next.term());
-            }
         }
     }
 
@@ -141,9 +138,6 @@ final class LeadershipMonitor implements GroupListener {
         if (ended != null) {
             current = null;
             ended.end();
-            if (!closed) {
-                LOG.info("this member no longer leads the placement driver");
-            }
         }
     }
 

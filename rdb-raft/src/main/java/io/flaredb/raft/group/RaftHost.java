@@ -22,6 +22,7 @@ import io.flaredb.raft.transport.LeaseVoteGuard;
 import io.flaredb.raft.transport.RaftService;
 import io.flaredb.raft.transport.RaftServiceName;
 import io.flaredb.raft.transport.TransportOptions;
+import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.shaded.jraft.Node;
@@ -41,8 +42,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.LoggerFactory;
 
 /**
  * Runs the Raft groups of one store and owns the connections and services that they share. A
@@ -87,6 +92,9 @@ public final class RaftHost implements AutoCloseable {
     private final SnapshotSender snapshotSender;
     private final LogCompactionScheduler compactionScheduler = new LogCompactionScheduler();
     private final Map<RegionId, RaftGroup<?>> groups = new ConcurrentHashMap<>();
+    private final ScheduledExecutorService sampler =
+            Executors.newSingleThreadScheduledExecutor(
+                    Thread.ofPlatform().daemon().name("raft-leadership-log").factory());
 
     /** Both are null until {@link #publishMetrics} is called. */
     private volatile @Nullable MetricGroup metrics;
@@ -112,6 +120,30 @@ public final class RaftHost implements AutoCloseable {
         this.voteGuard = new LeaseVoteGuard(options.timing().electionTimeout());
         this.service = new RaftService(snapshotSender, voteGuard);
         service.reportLowDiskSpace(engine.replicas().diskSpace()::isLow);
+        startLeadershipLog(addresses);
+    }
+
+    private void startLeadershipLog(StoreAddresses addresses) {
+        LeadershipLog leadership =
+                new LeadershipLog(
+                        LoggerFactory.getLogger(LeadershipLog.class),
+                        options.role(),
+                        options.timing().electionTimeout(),
+                        id -> {
+                            HostAndPort address = addresses.of(id);
+                            return options.role().describe(id)
+                                    + (address == null ? "" : " at " + address);
+                        });
+        long millis = LeadershipLog.INTERVAL.toMillis();
+        sampler.scheduleWithFixedDelay(
+                () -> leadership.observe(groups.values().stream().map(RaftHost::sample).toList()),
+                millis,
+                millis,
+                TimeUnit.MILLISECONDS);
+    }
+
+    private static LeadershipLog.Sample sample(RaftGroup<?> group) {
+        return new LeadershipLog.Sample(group.region(), group.state(), group.isElected());
     }
 
     /**
@@ -365,6 +397,7 @@ public final class RaftHost implements AutoCloseable {
         if (metrics != null) {
             metrics.close();
         }
+        sampler.shutdownNow();
         new ArrayList<>(groups.values()).forEach(RaftGroup::close);
         snapshotSender.close();
         service.close();

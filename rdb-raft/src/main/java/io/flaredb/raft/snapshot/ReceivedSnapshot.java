@@ -2,6 +2,7 @@ package io.flaredb.raft.snapshot;
 
 import io.flaredb.raft.StateMachine;
 import io.flaredb.raft.jraft.SnapshotLocation;
+import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
 import io.flaredb.storage.snapshot.SnapshotFiles;
@@ -11,10 +12,13 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /** A snapshot that has been completely received from another replica and is ready to install. */
 final class ReceivedSnapshot extends MetadataSnapshot.Reader {
     private static final Logger LOG = LoggerFactory.getLogger(ReceivedSnapshot.class);
+    private static final LogBurstLimiter INSTALL_LOG =
+            new LogBurstLimiter(LOG, Level.INFO, "snapshot installs");
 
     private final SnapshotLocation location;
     private final SnapshotFiles snapshotFiles;
@@ -49,7 +53,7 @@ final class ReceivedSnapshot extends MetadataSnapshot.Reader {
                 location.meta().getLastIncludedIndex(),
                 location.meta().toByteArray(),
                 () -> machine.onSnapshotInstalled(metadata));
-        LOG.info(
+        INSTALL_LOG.log(
                 "region {}: snapshot installed from store {} at index {}",
                 region,
                 Long.toUnsignedString(location.peer().storeId()),

@@ -47,6 +47,7 @@ final class RaftMessageStream {
     private final String name;
     private final Function<StreamObserver<Frames>, StreamObserver<Frames>> opener;
     private final Executor callbacks;
+    private final ReachabilityLog reachability;
     private final BatchingExecutor batcher = new BatchingExecutor();
     private final Map<Long, Call> calls = new ConcurrentHashMap<>();
     private final AtomicLong bytesInFlight = new AtomicLong();
@@ -79,11 +80,14 @@ final class RaftMessageStream {
      * @param name the destination's name in error messages
      * @param opener opens a stream that delivers responses to the given observer
      * @param callbacks runs the callbacks that have no executor of their own
+     * @param reachability receives the outcome of each call
      */
     RaftMessageStream(
             String name,
             Function<StreamObserver<Frames>, StreamObserver<Frames>> opener,
-            Executor callbacks) {
+            Executor callbacks,
+            ReachabilityLog reachability) {
+        this.reachability = reachability;
         this.name = escapeFormat(name);
         this.opener = opener;
         this.callbacks = callbacks;
@@ -190,6 +194,7 @@ final class RaftMessageStream {
     }
 
     private void onResponse(Frame frame) {
+        reachability.onResponse();
         if (frame.getLowDiskSpace()) {
             lowDiskSpaceNanos = System.nanoTime();
         }
@@ -212,6 +217,7 @@ final class RaftMessageStream {
         if (call != null) {
             bytesInFlight.addAndGet(-call.bytes);
             run(call.callback, () -> call.callback.complete(null, failure));
+            reachability.onFailure(failure);
         }
     }
 

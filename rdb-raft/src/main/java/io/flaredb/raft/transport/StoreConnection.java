@@ -23,6 +23,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
+import org.slf4j.LoggerFactory;
 
 /**
  * The connections to one remote store. Thread-safe.
@@ -63,8 +64,15 @@ final class StoreConnection {
         this.snapshotChannel = newChannel.get();
         this.channels = List.of(controlChannel, entriesChannel, snapshotChannel);
         String name = server + " at " + address;
-        this.entries = new RaftMessageStream(name, stubOf(entriesChannel)::replicate, callbacks);
-        this.heartbeats = new RaftMessageStream(name, stubOf(controlChannel)::heartbeat, callbacks);
+        ReachabilityLog reachability =
+                new ReachabilityLog(
+                        LoggerFactory.getLogger(ReachabilityLog.class), name, System::nanoTime);
+        this.entries =
+                new RaftMessageStream(
+                        name, stubOf(entriesChannel)::replicate, callbacks, reachability);
+        this.heartbeats =
+                new RaftMessageStream(
+                        name, stubOf(controlChannel)::heartbeat, callbacks, reachability);
     }
 
     private RaftGrpc.RaftStub stubOf(ManagedChannel channel) {

@@ -10,11 +10,17 @@ import io.grpc.stub.StreamObserver;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.slf4j.helpers.NOPLogger;
 
 class RaftMessageStreamTest {
     @Test
     void aReportOfLowDiskSpaceExpiresWithoutFurtherResponses() throws Exception {
-        RaftMessageStream stream = new RaftMessageStream("store 2", FullStore::new, Runnable::run);
+        RaftMessageStream stream =
+                new RaftMessageStream(
+                        "store 2",
+                        FullStore::new,
+                        Runnable::run,
+                        new ReachabilityLog(NOPLogger.NOP_LOGGER, "store 2", System::nanoTime));
         CompletableFuture<Boolean> responded = new CompletableFuture<>();
         long sentNanos = System.nanoTime();
 

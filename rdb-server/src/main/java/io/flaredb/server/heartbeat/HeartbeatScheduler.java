@@ -18,12 +18,18 @@ import org.slf4j.LoggerFactory;
 public final class HeartbeatScheduler implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(HeartbeatScheduler.class);
 
+    /** A shorter outage is normal during an election of the PD, and while a cluster shuts down. */
+    private static final long GRACE_NANOS = TimeUnit.SECONDS.toNanos(5);
+
     private final Duration interval;
     private final ScheduledExecutorService executor =
             Executors.newSingleThreadScheduledExecutor(
                     Thread.ofPlatform().name("heartbeats").daemon().factory());
     private final AtomicBoolean triggered = new AtomicBoolean();
-    private boolean failing; // heartbeat thread only
+
+    // Heartbeat thread only.
+    private @Nullable Long failingSinceNanos;
+    private @Nullable String reportedProblem;
 
     private volatile @Nullable Runnable task; // null until started
 
@@ -64,16 +70,32 @@ public final class HeartbeatScheduler implements AutoCloseable {
         }
         try {
             heartbeat.run();
-            if (failing) {
+            if (reportedProblem != null) {
                 log.info("heartbeats to the placement driver have recovered");
-                failing = false;
             }
+            failingSinceNanos = null;
+            reportedProblem = null;
         } catch (RuntimeException | Error e) {
             // An uncaught exception would silently cancel the schedule.
-            if (!failing && !executor.isShutdown()) { // close() interrupts a running heartbeat
-                log.warn("heartbeat failed; the store keeps serving: {}", e.getMessage());
-                failing = true;
+            if (!executor.isShutdown()) { // close() interrupts a running heartbeat
+                onFailure(e);
             }
+        }
+    }
+
+    private void onFailure(Throwable failure) {
+        long now = System.nanoTime();
+        if (failingSinceNanos == null) {
+            failingSinceNanos = now;
+        }
+        boolean isOutage =
+                failure instanceof PdException e && e.isRetryable() && !e.isAddressTaken();
+        String problem =
+                isOutage ? "cannot send heartbeats to the placement driver" : "heartbeat failed";
+        if (!problem.equals(reportedProblem)
+                && (!isOutage || now - failingSinceNanos >= GRACE_NANOS)) {
+            log.warn("{}; the store keeps serving: {}", problem, failure.getMessage());
+            reportedProblem = problem;
         }
     }
 

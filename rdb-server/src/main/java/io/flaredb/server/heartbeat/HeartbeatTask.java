@@ -10,6 +10,7 @@ import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.StoreStats;
 import io.flaredb.raft.GroupState;
+import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.rpc.version.ClusterVersion;
@@ -42,6 +43,7 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /**
  * Reports the store and the regions that it leads to the placement driver (PD). It also refreshes
@@ -50,6 +52,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class HeartbeatTask implements Runnable {
     private static final Logger log = LoggerFactory.getLogger(HeartbeatTask.class);
+    private static final LogBurstLimiter REJECTION_LOG =
+            new LogBurstLimiter(log, Level.WARN, "rejected region heartbeats");
 
     /** The number of heartbeats after which a leaderless replica checks its membership with PD. */
     private static final int MAX_LEADERLESS_HEARTBEATS = 5;
@@ -364,7 +368,7 @@ public final class HeartbeatTask implements Runnable {
      */
     private void onRejected(RegionPeer region, Region reported, PdException rejection) {
         if (rejectedRegions.add(region.id())) {
-            log.warn(
+            REJECTION_LOG.log(
                     "the placement driver rejected the heartbeat of region {}: {}",
                     region.id(),
                     rejection.getMessage());

@@ -2,6 +2,7 @@ package io.flaredb.server.heartbeat;
 
 import io.flaredb.proto.pd.RegionHeartbeatRequest;
 import io.flaredb.proto.pd.RegionHeartbeatResponse;
+import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionPeer;
@@ -10,6 +11,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /**
  * Executes the scheduler steps that arrive in responses to region heartbeats, and reports their
@@ -17,6 +19,8 @@ import org.slf4j.LoggerFactory;
  */
 final class StepRunner {
     private static final Logger log = LoggerFactory.getLogger(StepRunner.class);
+    private static final LogBurstLimiter FAILURE_LOG =
+            new LogBurstLimiter(log, Level.INFO, "failed scheduler steps");
 
     /** The placement driver rejects a longer error. */
     private static final int MAX_ERROR_LENGTH = 512;
@@ -66,7 +70,7 @@ final class StepRunner {
                     e);
         } catch (RuntimeException e) {
             String error = String.valueOf(e.getMessage());
-            log.info("region {}: scheduler step failed: {}", region.id(), error);
+            FAILURE_LOG.log("region {}: scheduler step failed: {}", region.id(), error);
             unreportedErrors.put(
                     regionId, error.substring(0, Math.min(error.length(), MAX_ERROR_LENGTH)));
         } finally {

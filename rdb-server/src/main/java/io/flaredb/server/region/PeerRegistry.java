@@ -10,6 +10,7 @@ import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.raft.scheduler.BatchingExecutor;
+import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.apply.ChecksumWorker;
 import io.flaredb.server.apply.RegionStateMachine;
@@ -29,6 +30,7 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /**
  * Owns the replicas on this store. Thread-safe. Creating and removing replicas is serialized and
@@ -36,6 +38,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class PeerRegistry {
     private static final Logger log = LoggerFactory.getLogger(PeerRegistry.class);
+    private static final LogBurstLimiter REMOVAL_LOG =
+            new LogBurstLimiter(log, Level.INFO, "replica removals");
 
     /** At this version, the descriptor lists the bootstrap configuration. */
     private static final long FIRST_CONF_VERSION = 1;
@@ -371,7 +375,7 @@ public final class PeerRegistry {
                 new GroupListener() {
                     @Override
                     public void stateChanged(GroupState state) {
-                        log.info(
+                        log.debug(
                                 "region {}: leader {} in term {}",
                                 peer.id(),
                                 state.leader() == null ? "unknown" : state.leader(),
@@ -381,7 +385,7 @@ public final class PeerRegistry {
 
                     @Override
                     public void membersChanged(RaftConfiguration members) {
-                        log.info("region {}: members {}", peer.id(), members.voters());
+                        log.debug("region {}: members {}", peer.id(), members.voters());
                         onChange.accept(peer);
                     }
                 });
@@ -395,7 +399,7 @@ public final class PeerRegistry {
     }
 
     private void destroy(RegionPeer peer) {
-        log.info(
+        REMOVAL_LOG.log(
                 "removing peer {} of region {} from this store",
                 Long.toUnsignedString(peer.self().getId()),
                 peer.id());

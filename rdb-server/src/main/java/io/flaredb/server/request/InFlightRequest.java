@@ -2,6 +2,7 @@ package io.flaredb.server.request;
 
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionError;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A request that has not completed yet. Every request completes through this class, which records
@@ -12,10 +13,14 @@ record InFlightRequest<R>(
         RequestContext context,
         Responder<R> responder,
         RequestMetrics metrics,
-        long startNanos) {
+        long startNanos,
+        SlowRequestLog slowLog,
+        long slowLogStartNanos,
+        long regionId) {
 
     void succeed(R response) {
         metrics.recordSuccess(method, startNanos);
+        logIfSlow(null);
         responder.respond(response);
     }
 
@@ -27,11 +32,17 @@ record InFlightRequest<R>(
             return;
         }
         metrics.recordError(method, error.getKindCase(), startNanos);
+        logIfSlow(error.getKindCase());
         responder.respond(method.errorResponse(error));
     }
 
     void fail(RequestFailure failure) {
         metrics.recordError(method, failure.code(), startNanos);
+        logIfSlow(failure.code());
         responder.fail(failure);
+    }
+
+    private void logIfSlow(@Nullable Enum<?> error) {
+        slowLog.finish(slowLogStartNanos, method.name(), regionId, context, error);
     }
 }

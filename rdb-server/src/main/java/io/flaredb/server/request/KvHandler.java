@@ -14,6 +14,7 @@ import io.flaredb.server.region.RegionRouter;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.LoggerFactory;
 
 /**
  * Executes key-value requests for every transport. Each request passes through the same steps:
@@ -36,6 +37,7 @@ public final class KvHandler {
     private final SessionOwners owners;
     private final ReservationHandler reservations;
     private final Authorizer authorizer;
+    private final SlowRequestLog slowLog;
     private final RequestMetrics localMetrics;
     private final RequestMetrics forwardingMetrics;
     private volatile @Nullable RequestForwarder forwarder; // null until the store has joined
@@ -67,6 +69,10 @@ public final class KvHandler {
         this.owners = new SessionOwners(clusterVersion);
         this.writes = new WriteHandler(router, writeAdmission, reservations, environment.clock());
         this.authorizer = authorizer;
+        this.slowLog =
+                new SlowRequestLog(
+                        LoggerFactory.getLogger(SlowRequestLog.class),
+                        environment.clock()::nanoTime);
         this.localMetrics =
                 new RequestMetrics(
                         environment.meterRegistry(),
@@ -99,7 +105,15 @@ public final class KvHandler {
         boolean namesRegion = target.getRegionId() != 0;
         RequestMetrics metrics = namesRegion ? localMetrics : forwardingMetrics;
         var inFlight =
-                new InFlightRequest<>(method, context, responder, metrics, metrics.startNanos());
+                new InFlightRequest<>(
+                        method,
+                        context,
+                        responder,
+                        metrics,
+                        metrics.startNanos(),
+                        slowLog,
+                        slowLog.start(context.caller()),
+                        target.getRegionId());
         KvOperation<R> operation;
         RequestFailure denial;
         try {

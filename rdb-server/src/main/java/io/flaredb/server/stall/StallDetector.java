@@ -1,5 +1,6 @@
 package io.flaredb.server.stall;
 
+import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.server.region.ConfChangeCoordinator;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.engine.StorageEngine;
@@ -17,6 +18,7 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /**
  * Transfers leadership to other stores while this store cannot serve clients. Raft heartbeats need
@@ -27,6 +29,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class StallDetector implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(StallDetector.class);
+    private static final LogBurstLimiter TRANSFER_LOG =
+            new LogBurstLimiter(log, Level.WARN, "leadership transfers of stalled regions");
 
     /**
      * The number of checks between two transfers of a region. Writes are rejected during each
@@ -141,7 +145,7 @@ public final class StallDetector implements AutoCloseable {
             if (checksUntilNextTransfer > 0) {
                 checksUntilNextTransfer--;
             } else if (problem != null && region.isElected()) {
-                log.warn("{}; transferring leadership of region {}", problem, region.id());
+                TRANSFER_LOG.log("{}; transferring leadership of region {}", problem, region.id());
                 Thread.ofVirtual().name("leader-transfer").start(this::transferLeadership);
                 checksUntilNextTransfer = CHECKS_BETWEEN_TRANSFERS;
             }

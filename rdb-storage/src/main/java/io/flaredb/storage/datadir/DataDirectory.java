@@ -41,6 +41,9 @@ public final class DataDirectory implements AutoCloseable {
     /** The name of the marker and lock file. */
     public static final String MARKER = "FLAREDB";
 
+    /** The subdirectory in which a server writes its audit log by default. */
+    public static final String AUDIT = "audit";
+
     /** Contains a random token that changes each time the directory is opened. */
     private static final String TOKEN_FILE = "OPENED";
 
@@ -52,7 +55,7 @@ public final class DataDirectory implements AutoCloseable {
                     .getBytes(StandardCharsets.UTF_8);
 
     /** The files that a new file system or an interrupted first start may leave. */
-    private static final Set<String> EXPECTED_FILES = Set.of("lost+found", MARKER);
+    private static final Set<String> EXPECTED_FILES = Set.of("lost+found", MARKER, AUDIT);
 
     /**
      * The directories that this process has locked. A file lock belongs to the process, and closing

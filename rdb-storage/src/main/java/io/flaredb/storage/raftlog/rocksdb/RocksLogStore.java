@@ -11,6 +11,7 @@ import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.datadir.GroupSync;
+import io.flaredb.storage.datadir.SlowSyncLog;
 import io.flaredb.storage.raftlog.RaftLogStore;
 import io.flaredb.storage.raftlog.RegionLog;
 import io.flaredb.storage.rocks.RocksDirectory;
@@ -74,6 +75,7 @@ public final class RocksLogStore implements RaftLogStore {
     private final DiskSpaceMonitor space;
     private final WriteStallRetry stallRetry;
     private final WriteOptions unsynced = new WriteOptions().setNoSlowdown(true);
+    private final SlowSyncLog slowSyncs = new SlowSyncLog();
     private final GroupSync<DiskWriteException> groupSync =
             new GroupSync<>(this::syncWal, DiskWriteException::of);
     private final ScheduledExecutorService reclaimer =
@@ -307,7 +309,7 @@ public final class RocksLogStore implements RaftLogStore {
         }
         long startNanos = System.nanoTime();
         try {
-            rocks.syncWal();
+            slowSyncs.run(path, rocks::syncWal);
         } catch (RocksDBException e) {
             throw fail(e);
         }

@@ -7,6 +7,7 @@ import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.datadir.GroupSync;
+import io.flaredb.storage.datadir.SlowSyncLog;
 import io.flaredb.storage.raftlog.HardState;
 import io.flaredb.storage.raftlog.RaftLog;
 import io.flaredb.storage.raftlog.RaftLogStore;
@@ -68,6 +69,7 @@ public final class SegmentedLog implements RaftLogStore {
     private final SegmentDirectory directory; // guarded by lock
     private final Map<RegionId, RegionLogIndex> regions;
     private final SegmentWriter writer; // guarded by lock
+    private final SlowSyncLog slowSyncs = new SlowSyncLog();
     private final GroupSync<DiskWriteException> sync =
             new GroupSync<>(this::syncNewest, DiskWriteException::of);
     private volatile LongConsumer fsyncObserver = _ -> {};
@@ -421,11 +423,15 @@ public final class SegmentedLog implements RaftLogStore {
         LogSegment segment = segments.newest(); // older segments were synced at rollover
         long startNanos = System.nanoTime();
         try {
-            if (segment.sync()) {
-                durablePosition = position(segment);
-                fsyncObserver.accept(System.nanoTime() - startNanos);
-                markSynced(segment);
-            }
+            slowSyncs.<IOException>run(
+                    directory.path(),
+                    () -> {
+                        if (segment.sync()) {
+                            durablePosition = position(segment);
+                            fsyncObserver.accept(System.nanoTime() - startNanos);
+                            markSynced(segment);
+                        }
+                    });
         } catch (IOException e) {
             throw DiskWriteException.of(e, directory.isFull());
         }

@@ -1,0 +1,131 @@
+package io.flaredb.pd.driver;
+
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.proto.pd.StoreState;
+import io.flaredb.rpc.LogBurstLimiter;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.Locale;
+import java.util.Map;
+import java.util.SequencedMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.event.Level;
+
+/**
+ * Logs the changes of the stores' states, and rejected heartbeats, during one term of the placement
+ * driver. Each event is logged once. Thread-safe.
+ */
+final class StoreEventLog {
+    private static final int MAX_REMEMBERED_REJECTIONS = 10_000;
+
+    private final Logger log;
+    private final StoreMonitor monitor;
+    private final LogBurstLimiter rejectionLog;
+
+    // Guarded by this.
+    private Map<Long, StoreRecord> stores;
+    private final Map<Long, StoreState> states = new HashMap<>(); // absent means up
+    private final SequencedMap<Sender, Class<?>> rejections = new LinkedHashMap<>();
+
+    /** The sender of a heartbeat. The region ID is 0 for a store heartbeat. */
+    private record Sender(long storeId, long incarnation, long regionId) {}
+
+    StoreEventLog(Logger log, StoreMonitor monitor, ClusterState initial) {
+        this.log = log;
+        this.monitor = monitor;
+        this.rejectionLog = new LogBurstLimiter(log, Level.WARN, "rejected heartbeats");
+        this.stores = initial.stores();
+    }
+
+    /** Logs the changes since the previous call. */
+    synchronized void observe(ClusterState state) {
+        for (StoreRecord store : state.stores().values()) {
+            StoreRecord before = stores.get(store.id());
+            if (before == null) {
+                log.info("{} has joined the cluster", describe(store));
+            } else if (before.incarnation() != store.incarnation()) {
+                log.info("{} has restarted", describe(store));
+            }
+            if (before != null && before.lifecycle() != store.lifecycle()) {
+                String lifecycle = store.lifecycle().name().replace("STORE_LIFECYCLE_", "");
+                log.info("{} is now {}", describe(store), lifecycle.toLowerCase(Locale.ROOT));
+            }
+            observeHeartbeats(store);
+        }
+        for (StoreRecord store : stores.values()) {
+            if (!state.stores().containsKey(store.id())) {
+                log.info("{} has been removed from the cluster", describe(store));
+                states.remove(store.id());
+            }
+        }
+        stores = state.stores();
+    }
+
+    private void observeHeartbeats(StoreRecord store) {
+        StoreState now = monitor.stateOf(store.id());
+        StoreState before = states.getOrDefault(store.id(), StoreState.STORE_STATE_UP);
+        if (now == StoreState.STORE_STATE_UP) {
+            if (states.remove(store.id()) != null) {
+                log.info("{} is up again", describe(store));
+            }
+        } else if (now != before && monitor.hasMissedHeartbeats(store.id())) {
+            states.put(store.id(), now);
+            long seconds = TimeUnit.NANOSECONDS.toSeconds(monitor.unresponsiveNanos(store.id()));
+            log.atLevel(store.isActive() ? Level.WARN : Level.INFO)
+                    .log(
+                            now == StoreState.STORE_STATE_DOWN
+                                    ? "{} is down: no heartbeat for {} s; its replicas are rebuilt where another store is available"
+                                    : "{} is disconnected: no heartbeat for {} s",
+                            describe(store),
+                            seconds);
+        }
+    }
+
+    /**
+     * Runs the handler of a heartbeat, and logs a rejection unless it repeats the previous one.
+     *
+     * @param regionId 0 for a store heartbeat
+     */
+    <T> T handleHeartbeat(long storeId, long incarnation, long regionId, Supplier<T> handler) {
+        Sender sender = new Sender(storeId, incarnation, regionId);
+        try {
+            T result = handler.get();
+            onAccepted(sender);
+            return result;
+        } catch (PlacementDriverException.NotLeader | PlacementDriverException.Unavailable e) {
+            throw e; // not caused by the heartbeat
+        } catch (PlacementDriverException e) {
+            onRejected(sender, e);
+            throw e;
+        }
+    }
+
+    private synchronized void onAccepted(Sender sender) {
+        rejections.remove(sender);
+    }
+
+    private synchronized void onRejected(Sender sender, PlacementDriverException rejection) {
+        if (rejections.put(sender, rejection.getClass()) == rejection.getClass()) {
+            return;
+        }
+        if (rejections.size() > MAX_REMEMBERED_REJECTIONS) {
+            rejections.pollFirstEntry();
+        }
+        rejectionLog.log(
+                "rejected a heartbeat of store {}{}: {}",
+                Long.toUnsignedString(sender.storeId()),
+                sender.regionId() == 0
+                        ? ""
+                        : " for region " + Long.toUnsignedString(sender.regionId()),
+                rejection.getMessage());
+    }
+
+    private static String describe(StoreRecord store) {
+        String name = "store " + Long.toUnsignedString(store.id());
+        return store.address().isEmpty() ? name : name + " at " + store.address();
+    }
+}

@@ -1,0 +1,118 @@
+package io.flaredb.pd.driver;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.pd.PlacementDriverException;
+import io.flaredb.pd.metadata.ClusterState;
+import io.flaredb.pd.metadata.StoreRecord;
+import io.flaredb.proto.pd.StoreLifecycle;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.List;
+import java.util.Queue;
+import java.util.TreeMap;
+import java.util.UUID;
+import org.junit.jupiter.api.Test;
+import org.slf4j.Logger;
+import org.slf4j.event.EventRecordingLogger;
+import org.slf4j.event.SubstituteLoggingEvent;
+import org.slf4j.helpers.MessageFormatter;
+import org.slf4j.helpers.SubstituteLogger;
+
+class StoreEventLogTest {
+    private final Queue<SubstituteLoggingEvent> events = new ArrayDeque<>();
+    private final Logger logger =
+            new EventRecordingLogger(new SubstituteLogger("test", events, false), events);
+    private long nanos;
+    private final HeartbeatTracker heartbeats =
+            new HeartbeatTracker(() -> nanos, Duration.ofSeconds(10));
+    private final StoreRecord store = new StoreRecord(1, new UUID(1, 1), "a:1", 0);
+    private final ClusterState state =
+            new ClusterState(2, 1, new TreeMap<>(), new TreeMap<>()).withStore(store);
+    private final StoreEventLog log =
+            new StoreEventLog(
+                    logger,
+                    new StoreMonitor(heartbeats, Duration.ofSeconds(10), Duration.ofSeconds(60)),
+                    state);
+
+    @Test
+    void logsOnceWhenAStoreIsDisconnectedDownAndUpAgain() {
+        observeFor(9);
+        assertThat(newLines()).as("a new leader has not received the heartbeats yet").isEmpty();
+
+        observeFor(120);
+        heartbeats.recordHeartbeat(1);
+        observeFor(5);
+
+        assertThat(newLines())
+                .containsExactly(
+                        "WARN store 1 at a:1 is disconnected: no heartbeat for 11 s",
+                        "WARN store 1 at a:1 is down: no heartbeat for 61 s; its replicas are rebuilt where another store is available",
+                        "INFO store 1 at a:1 is up again");
+    }
+
+    @Test
+    void logsChangesOfTheRegistry() {
+        log.observe(
+                state.withStore(
+                        store.withLifecycle(StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONING)));
+        log.observe(state.withoutStore(1));
+        log.observe(state);
+        log.observe(state.withStore(store.registered("a:2", 0, 99, 0)));
+
+        assertThat(newLines())
+                .containsExactly(
+                        "INFO store 1 at a:1 is now decommissioning",
+                        "INFO store 1 at a:1 has been removed from the cluster",
+                        "INFO store 1 at a:1 has joined the cluster",
+                        "INFO store 1 at a:2 has restarted");
+    }
+
+    @Test
+    void logsARepeatedRejectionOnceUntilAHeartbeatIsAccepted() {
+        reject();
+        reject();
+        assertThat(newLines())
+                .containsExactly(
+                        "WARN rejected a heartbeat of store 1 for region 7: unknown region");
+
+        assertThat(log.handleHeartbeat(1, 5, 7, () -> "accepted")).isEqualTo("accepted");
+        reject();
+        assertThat(newLines()).hasSize(1);
+    }
+
+    private void reject() {
+        RuntimeException rejection = new PlacementDriverException.NotFound("unknown region");
+        assertThatThrownBy(() ->
+                        log.handleHeartbeat(
+                                1,
+                                5,
+                                7,
+                                () -> {
+                                    throw rejection;
+                                }))
+                .isSameAs(rejection);
+    }
+
+    private void observeFor(int seconds) {
+        for (int i = 0; i < seconds; i++) {
+            nanos += Duration.ofSeconds(1).toNanos();
+            log.observe(state);
+        }
+    }
+
+    /** Returns the lines that were logged since the previous call. */
+    private List<String> newLines() {
+        List<String> lines =
+                events.stream()
+                        .map(event ->
+                                event.getLevel()
+                                        + " "
+                                        + MessageFormatter.basicArrayFormat(
+                                                event.getMessage(), event.getArgumentArray()))
+                        .toList();
+        events.clear();
+        return lines;
+    }
+}
