@@ -57,7 +57,7 @@ final class EmbeddedErrorMapper {
         Throwable cause = failure.cause();
         return switch (failure.code()) {
             case INVALID_ARGUMENT -> new InvalidRequestException(message, cause);
-            case PERMISSION_DENIED ->
+            case UNAUTHENTICATED, PERMISSION_DENIED ->
                     new AccessDeniedException(
                             AccessDeniedException.Reason.PERMISSION_DENIED, message, cause);
             case FAILED_PRECONDITION, RESOURCE_EXHAUSTED, ABORTED ->
@@ -76,6 +76,7 @@ final class EmbeddedErrorMapper {
     static RuntimeException ofWrite(RequestFailure failure) {
         return switch (failure.code()) {
             case INVALID_ARGUMENT,
+                    UNAUTHENTICATED,
                     PERMISSION_DENIED,
                     FAILED_PRECONDITION,
                     RESOURCE_EXHAUSTED,

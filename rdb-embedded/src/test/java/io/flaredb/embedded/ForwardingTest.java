@@ -85,7 +85,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class ForwardingTest {
     private static final int MAX_RESPONSE_BYTES = 4_096;
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
-    private static final Bytes SECRET = Bytes.utf8("secret");
+
     private static final List<String> KEYS = List.of("a", "b", "f", "g", "h", "p", "q", "z");
     private static final StoreOptions OPTIONS =
             StoreOptions.defaults()
@@ -106,8 +106,7 @@ class ForwardingTest {
                         directory.resolve("gateway"),
                         HostAndPort.parse("127.0.0.1:0"),
                         List.of(HostAndPort.parse(cluster.placementAddress())),
-                        OPTIONS.withAuthorizer(
-                                (_, _, keys) -> !keys.startInclusive().equals(SECRET)),
+                        OPTIONS,
                         _ -> {});
         channel = channelTo(gateway.address().toString());
     }
@@ -334,13 +333,11 @@ class ForwardingTest {
     }
 
     @Test
-    void validatesAndAuthorizesBeforeForwarding() {
+    void validatesBeforeForwarding() {
         RegionContext.Builder context =
                 RegionContext.newBuilder().setClusterId(gateway.node().identity().clusterId());
         failure(() -> kv().casIncrement(increment("").build()), Status.Code.INVALID_ARGUMENT);
-        failure(
-                () -> kv().rawBatchPut(batchPut(List.of("a", "secret"), 1).build()),
-                Status.Code.PERMISSION_DENIED);
+
         failure(
                 () ->
                         kv().casIncrement(

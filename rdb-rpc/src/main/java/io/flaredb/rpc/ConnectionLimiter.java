@@ -1,5 +1,9 @@
 package io.flaredb.rpc;
 
+import com.google.common.base.Throwables;
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.PeerCertificate;
 import io.grpc.Attributes;
 import io.grpc.Grpc;
 import io.grpc.Metadata;
@@ -14,6 +18,7 @@ import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelInboundHandlerAdapter;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioServerSocketChannel;
+import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -30,6 +35,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
+import javax.net.ssl.SSLHandshakeException;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -41,12 +47,15 @@ import org.slf4j.LoggerFactory;
  * first call shows which of the two opened it.
  *
  * <ul>
- *   <li>A store's connection is always admitted. Stores identify themselves by their user agent.
+ *   <li>A store's connection is always admitted. With TLS, a store has a node certificate. Without
+ *       TLS, it identifies itself by its user agent.
+ *   <li>With TLS, a connection stays pending until a call has been authenticated.
  *   <li>If all client slots are taken, a client's call fails with RESOURCE_EXHAUSTED and its
  *       connection is closed. Health checks are still served.
  *   <li>If all slots are taken, a new connection replaces the oldest pending one. If there is none,
  *       the new connection is closed before the next one is accepted.
  *   <li>A connection that stays pending is closed after a timeout.
+ *   <li>A connection is closed when its client certificate expires.
  * </ul>
  *
  * <p>Thread-safe.
@@ -79,6 +88,7 @@ final class ConnectionLimiter {
     private final ConnectionLimits limits;
     private final Duration firstCallTimeout;
     private final LongSupplier nanoClock;
+    private final AccessControl access;
     private final LogRateLimiter warnings = new LogRateLimiter();
     private final AtomicLong rejected = new AtomicLong();
 
@@ -92,14 +102,19 @@ final class ConnectionLimiter {
      *
      * @param firstCallTimeout how long a connection may stay pending
      */
-    ConnectionLimiter(ConnectionLimits limits, Duration firstCallTimeout, LongSupplier nanoClock) {
+    ConnectionLimiter(
+            ConnectionLimits limits,
+            Duration firstCallTimeout,
+            LongSupplier nanoClock,
+            AccessControl access) {
+        this.access = access;
         this.limits = limits;
         this.firstCallTimeout = firstCallTimeout;
         this.nanoClock = nanoClock;
     }
 
     /**
-     * Applies the limits to a server. Call it last, so that its interceptor runs first.
+     * Applies the limits to a server. Its interceptor must run directly after authentication.
      *
      * @param onAccepted receives each accepted connection before any of its input is read
      */
@@ -121,6 +136,20 @@ final class ConnectionLimiter {
                 .description("gRPC connections that were rejected because of a limit")
                 .tag("address", address)
                 .register(registry);
+    }
+
+    /** Closes the connections that have outlived their client certificate. Call it periodically. */
+    synchronized void closeExpired() {
+        if (!access.isEnabled()) {
+            return;
+        }
+        for (Connection connection : byEndpoints.values()) {
+            PeerCertificate certificate = connection.certificate;
+            ChannelHandlerContext context = connection.context;
+            if (certificate != null && context != null && certificate.hasExpiredSinceHandshake()) {
+                context.executor().execute(context::close); // a graceful close waits for streams
+            }
+        }
     }
 
     private synchronized int count(State state) {
@@ -219,6 +248,8 @@ final class ConnectionLimiter {
         private final long acceptedNanos = nanoClock.getAsLong();
         private volatile State state = State.PENDING; // written under the limiter's lock
         private volatile @Nullable ChannelHandlerContext context; // null until it has an event loop
+        private volatile @Nullable PeerCertificate certificate;
+        private boolean hasReceivedData; // owned by the event loop
 
         Connection(Channel channel) {
             this.channel = channel;
@@ -239,6 +270,31 @@ final class ConnectionLimiter {
                                     firstCallTimeout.toNanos(),
                                     TimeUnit.NANOSECONDS);
             channel.closeFuture().addListener(_ -> timeout.cancel(false));
+        }
+
+        @Override
+        public void channelRead(ChannelHandlerContext reader, Object data) {
+            if (!hasReceivedData) {
+                hasReceivedData = true;
+                SslHandler tls = reader.pipeline().get(SslHandler.class);
+                if (tls != null) {
+                    tls.handshakeFuture()
+                            .addListener(handshake -> auditHandshake(handshake.cause()));
+                }
+            }
+            reader.fireChannelRead(data);
+        }
+
+        /** Other exceptions are not logged, because they can quote a plaintext request. */
+        private void auditHandshake(@Nullable Throwable failure) {
+            if (failure instanceof SSLHandshakeException) {
+                access.audit()
+                        .denied(
+                                CallerIdentity.ANONYMOUS.from(endpoints.remote()),
+                                "TlsHandshake",
+                                Status.UNAUTHENTICATED.withDescription(
+                                        Throwables.getRootCause(failure).getMessage()));
+            }
         }
     }
 
@@ -273,9 +329,11 @@ final class ConnectionLimiter {
                             new Endpoints(
                                     transport.get(Grpc.TRANSPORT_ATTR_LOCAL_ADDR),
                                     transport.get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR)));
-            return connection == null // already closed
-                    ? transport
-                    : transport.toBuilder().set(CONNECTION, connection).build();
+            if (connection == null) { // already closed
+                return transport;
+            }
+            connection.certificate = transport.get(PeerCertificate.ATTRIBUTE);
+            return transport.toBuilder().set(CONNECTION, connection).build();
         }
     }
 
@@ -286,7 +344,7 @@ final class ConnectionLimiter {
             Connection connection = call.getAttributes().get(CONNECTION);
             if (connection == null
                     || connection.isAdmitted()
-                    || tryAdmit(connection, isFromStore(headers))
+                    || (isIdentified() && tryAdmit(connection, isFromStore(headers)))
                     || HealthGrpc.SERVICE_NAME.equals(
                             call.getMethodDescriptor().getServiceName())) {
                 return next.startCall(call, headers);
@@ -303,7 +361,16 @@ final class ConnectionLimiter {
             return new ServerCall.Listener<>() {};
         }
 
-        private static boolean isFromStore(Metadata headers) {
+        private boolean isIdentified() {
+            return !access.isEnabled()
+                    || CallerIdentity.current().kind() != CallerIdentity.Kind.ANONYMOUS;
+        }
+
+        private boolean isFromStore(Metadata headers) {
+            if (access.isEnabled()) {
+                CallerIdentity caller = CallerIdentity.current();
+                return caller.kind() == CallerIdentity.Kind.NODE || caller.forwarded();
+            }
             String userAgent = headers.get(USER_AGENT);
             return userAgent != null && userAgent.startsWith(STORE_USER_AGENT);
         }

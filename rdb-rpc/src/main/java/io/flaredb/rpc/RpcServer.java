@@ -1,5 +1,10 @@
 package io.flaredb.rpc;
 
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.auth.AccessInterceptor;
+import io.flaredb.rpc.auth.AuditInterceptor;
+import io.flaredb.rpc.auth.PeerCertificate;
+import io.flaredb.rpc.auth.StreamAccessInterceptor;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.grpc.BindableService;
 import io.grpc.Codec;
@@ -30,6 +35,7 @@ import org.slf4j.LoggerFactory;
  * <p>Handlers run on the event loop ({@code directExecutor}) and must not block. They must dispatch
  * work that waits for a disk or a lock to their own bounded queue. Input that is not valid HTTP/2
  * closes only the connection that sent it. Every request is decoded by a {@link BoundedDecoder}.
+ * With TLS, every call is checked by an {@link AccessInterceptor}.
  *
  * <p>To shut down gracefully, call {@link #stopAccepting()}, close any long-lived streams (gRPC
  * would wait for them indefinitely), and then call {@link #close()}. Thread-safe.
@@ -87,7 +93,7 @@ public final class RpcServer implements AutoCloseable {
 
     private final Server server;
     private final HealthReporter health;
-    private final ScheduledFuture<?> healthUpdates;
+    private final ScheduledFuture<?> periodicChecks;
     private final StreamRegistry builtInStreams;
     private final StreamRegistry internalStreams =
             new StreamRegistry(Status.UNAVAILABLE.withDescription("the server is stopping"));
@@ -96,6 +102,7 @@ public final class RpcServer implements AutoCloseable {
     private final HostAndPort address;
     private final Duration grace;
     private final EventLoops loops;
+    private final AccessControl access;
     private final AtomicBoolean stopping = new AtomicBoolean();
 
     private RpcServer(
@@ -104,6 +111,8 @@ public final class RpcServer implements AutoCloseable {
             StreamRegistry builtInStreams,
             MutableHandlerRegistry internalServices,
             InboundMemoryLimiter internalMemory,
+            ConnectionLimiter connections,
+            AccessControl access,
             HostAndPort address,
             Duration grace,
             EventLoops loops) {
@@ -112,11 +121,16 @@ public final class RpcServer implements AutoCloseable {
         this.internalServices = internalServices;
         this.internalMemory = internalMemory;
         this.health = health;
+        this.access = access;
         long intervalMillis = HealthReporter.UPDATE_INTERVAL.toMillis();
-        this.healthUpdates =
+        this.periodicChecks =
                 loops.group()
                         .scheduleWithFixedDelay(
-                                health::update,
+                                () -> {
+                                    health.update();
+                                    connections.closeExpired();
+                                    access.audit().reportSuppressed();
+                                },
                                 intervalMillis,
                                 intervalMillis,
                                 TimeUnit.MILLISECONDS);
@@ -192,6 +206,7 @@ public final class RpcServer implements AutoCloseable {
         if (socketAddress.isUnresolved()) {
             throw new CannotListenException(address, "unknown host");
         }
+        AccessControl access = environment.accessControl();
         HealthReporter health = new HealthReporter(environment.clock()::nanoTime);
         StreamRegistry builtInStreams = new StreamRegistry(Status.OK);
         MutableHandlerRegistry internalServices = new MutableHandlerRegistry();
@@ -215,14 +230,12 @@ public final class RpcServer implements AutoCloseable {
         InboundMemoryLimiter clientMemory = new InboundMemoryLimiter(maxInFlightBytes);
         for (BindableService service :
                 List.of(health.service(), ProtoReflectionServiceV1.newInstance())) {
-            ServerServiceDefinition definition =
-                    DecodingCallHandler.bind(service, MAX_BUILT_IN_MESSAGE_BYTES);
+            ServerServiceDefinition definition = bind(service, MAX_BUILT_IN_MESSAGE_BYTES, access);
             clientMemory.add(definition.getServiceDescriptor());
             builder.addService(ServerInterceptors.intercept(definition, builtInStreams));
         }
         for (BindableService service : services) {
-            ServerServiceDefinition definition =
-                    DecodingCallHandler.bind(service, MAX_INBOUND_MESSAGE_BYTES);
+            ServerServiceDefinition definition = bind(service, MAX_INBOUND_MESSAGE_BYTES, access);
             builder.addService(definition);
             clientMemory.add(definition.getServiceDescriptor());
             health.addService(definition.getServiceDescriptor().getName());
@@ -243,8 +256,14 @@ public final class RpcServer implements AutoCloseable {
                 new ConnectionLimiter(
                         environment.connectionLimits(),
                         keepAlive,
-                        environment.clock().monotonicClock());
+                        environment.clock().monotonicClock(),
+                        access);
+        // Filters run in the order of their installation, and interceptors in reverse order.
+        builder.addTransportFilter(PeerCertificate.reader(access));
         connections.install(builder, tls == null ? _ -> {} : tls::add);
+        if (access.isEnabled()) {
+            builder.intercept(new AccessInterceptor(access));
+        }
         Server server = builder.build();
         try {
             server.start();
@@ -256,6 +275,7 @@ public final class RpcServer implements AutoCloseable {
         }
         environment.readiness().add(health::problems);
         if (environment.meterRegistry() != ServerEnvironment.NO_METRICS) {
+            access.audit().registerMetrics(environment.meterRegistry());
             connections.registerMetrics(
                     environment.meterRegistry(), address.withPort(server.getPort()).toString());
         }
@@ -265,9 +285,23 @@ public final class RpcServer implements AutoCloseable {
                 builtInStreams,
                 internalServices,
                 internalMemory,
+                connections,
+                access,
                 address.withPort(server.getPort()),
                 grace,
                 loops);
+    }
+
+    /** Adds request decoding to a service, and the access checks that need decoded requests. */
+    private static ServerServiceDefinition bind(
+            BindableService service, int maxBytes, AccessControl access) {
+        ServerServiceDefinition audited =
+                ServerInterceptors.intercept(service, new AuditInterceptor(access.audit()));
+        ServerServiceDefinition checked =
+                access.isEnabled()
+                        ? ServerInterceptors.intercept(audited, new StreamAccessInterceptor(access))
+                        : audited;
+        return DecodingCallHandler.bind(() -> checked, maxBytes);
     }
 
     /**
@@ -276,8 +310,7 @@ public final class RpcServer implements AutoCloseable {
      * instead of waiting for them.
      */
     public void add(BindableService service) {
-        ServerServiceDefinition definition =
-                DecodingCallHandler.bind(service, MAX_INBOUND_MESSAGE_BYTES);
+        ServerServiceDefinition definition = bind(service, MAX_INBOUND_MESSAGE_BYTES, access);
         internalMemory.add(definition.getServiceDescriptor());
         internalServices.addService(ServerInterceptors.intercept(definition, internalStreams));
     }
@@ -318,7 +351,7 @@ public final class RpcServer implements AutoCloseable {
      */
     public void stopAccepting() {
         if (stopping.compareAndSet(false, true)) {
-            healthUpdates.cancel(false);
+            periodicChecks.cancel(false);
             health.stop();
             server.shutdown();
             builtInStreams.closeAll();

@@ -121,7 +121,6 @@ public final class StoreNode implements AutoCloseable {
                         readPool,
                         options.leaseReads() ? Consistency.LEASE : Consistency.READ_INDEX,
                         writeAdmission,
-                        options.authorizer(),
                         options.environment(),
                         clusterVersion,
                         onFatal);

@@ -3,7 +3,6 @@ package io.flaredb.server;
 import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.admission.ReadLimits;
-import io.flaredb.server.request.Authorizer;
 import io.flaredb.storage.StorageOptions;
 import java.time.Duration;
 import java.util.Map;
@@ -33,7 +32,6 @@ import java.util.function.Consumer;
  *     address. Otherwise the placement driver rejects the new store.
  * @param pdCandidate whether the store's process can also run a member of the placement driver
  * @param readLimits the thread and memory limits for reads
- * @param authorizer decides which keys a caller may access; the default allows everything
  * @param environment the clock, metrics registry and credentials
  */
 public record StoreOptions(
@@ -50,7 +48,6 @@ public record StoreOptions(
         boolean pdCandidate,
         Map<String, String> labels,
         ReadLimits readLimits,
-        Authorizer authorizer,
         ServerEnvironment environment) {
 
     public StoreOptions {
@@ -84,7 +81,6 @@ public record StoreOptions(
                 false,
                 Map.of(),
                 ReadLimits.DEFAULT,
-                Authorizer.ALLOW_ALL,
                 ServerEnvironment.DEFAULT);
     }
 
@@ -140,10 +136,6 @@ public record StoreOptions(
         return with(draft -> draft.readLimits = value);
     }
 
-    public StoreOptions withAuthorizer(Authorizer value) {
-        return with(draft -> draft.authorizer = value);
-    }
-
     public StoreOptions withEnvironment(ServerEnvironment value) {
         return with(draft -> draft.environment = value);
     }
@@ -169,7 +161,6 @@ public record StoreOptions(
         private boolean pdCandidate;
         private Map<String, String> labels;
         private ReadLimits readLimits;
-        private Authorizer authorizer;
         private ServerEnvironment environment;
 
         Draft(StoreOptions from) {
@@ -186,7 +177,6 @@ public record StoreOptions(
             pdCandidate = from.pdCandidate;
             labels = from.labels;
             readLimits = from.readLimits;
-            authorizer = from.authorizer;
             environment = from.environment;
         }
 
@@ -205,7 +195,6 @@ public record StoreOptions(
                     pdCandidate,
                     labels,
                     readLimits,
-                    authorizer,
                     environment);
         }
     }

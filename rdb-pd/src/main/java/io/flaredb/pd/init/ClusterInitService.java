@@ -15,6 +15,8 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.OnBehalfOf;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.ChannelCredentials;
 import io.grpc.Status;
@@ -99,12 +101,13 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
         }
         // Without a cancel handler, responding to a cancelled call throws.
         ((ServerCallStreamObserver<InitClusterResponse>) out).setOnCancelHandler(() -> {});
+        CallerIdentity caller = CallerIdentity.current();
         Thread.ofPlatform()
                 .daemon()
                 .name("cluster-init")
                 .start(() -> {
                     try {
-                        out.onNext(init(request));
+                        out.onNext(init(request, caller));
                         out.onCompleted();
                     } catch (StatusRuntimeException e) {
                         out.onError(e);
@@ -120,7 +123,7 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
                 });
     }
 
-    private InitClusterResponse init(InitClusterRequest request) {
+    private InitClusterResponse init(InitClusterRequest request, CallerIdentity caller) {
         validate(request);
         NodeSurvey survey = NodeSurvey.startingAt(info(), credentials);
         GetNodeInfoResponse initialized = survey.initializedNode();
@@ -129,7 +132,7 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
         }
         GetNodeInfoResponse creator = survey.creator();
         if (creator.getNodeId() != nodeId) {
-            return forward(request, creator);
+            return forward(request, caller, creator);
         }
         int nodes = survey.nodes().size();
         if (nodes < request.getReplicas()) {
@@ -186,7 +189,8 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
                                 Long.toUnsignedString(initialized.getClusterId())));
     }
 
-    private InitClusterResponse forward(InitClusterRequest request, GetNodeInfoResponse creator) {
+    private InitClusterResponse forward(
+            InitClusterRequest request, CallerIdentity caller, GetNodeInfoResponse creator) {
         if (request.getForwarded()) {
             throw failure(Status.ABORTED, "the nodes' addresses changed during the request");
         }
@@ -196,7 +200,8 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
                         credentials,
                         ClusterInitGrpc.getInitClusterMethod(),
                         request.toBuilder().setForwarded(true).build(),
-                        FORWARD_TIMEOUT);
+                        FORWARD_TIMEOUT,
+                        OnBehalfOf.caller(caller));
         InitClusterResponse response = call.await();
         if (response == null) {
             throw call.status().asRuntimeException();

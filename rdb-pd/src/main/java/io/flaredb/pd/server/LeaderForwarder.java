@@ -5,6 +5,8 @@ import io.flaredb.proto.connect.PdRedirect;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.OnBehalfOf;
 import io.grpc.BindableService;
 import io.grpc.CallOptions;
 import io.grpc.ChannelCredentials;
@@ -89,7 +91,9 @@ final class LeaderForwarder {
             return new ServerCall.Listener<>() {};
         }
         // The new call inherits the caller's deadline from the current gRPC context.
-        ClientCall<Q, R> upstream = channelTo(leader).newCall(method, CallOptions.DEFAULT);
+        ClientCall<Q, R> upstream =
+                OnBehalfOf.caller(CallerIdentity.current())
+                        .interceptCall(method, CallOptions.DEFAULT, channelTo(leader));
         CallRelay<Q, R> relay = new CallRelay<>(call, upstream, leader, this::remove);
         relays.add(relay);
         relay.start();

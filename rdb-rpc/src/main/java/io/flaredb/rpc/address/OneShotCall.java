@@ -5,6 +5,7 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
 import io.grpc.CallOptions;
 import io.grpc.ChannelCredentials;
+import io.grpc.ClientInterceptor;
 import io.grpc.ManagedChannel;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
@@ -36,9 +37,11 @@ public final class OneShotCall<R> {
             ChannelCredentials credentials,
             MethodDescriptor<Q, R> method,
             Q request,
-            Duration timeout) {
+            Duration timeout,
+            ClientInterceptor... interceptors) {
         OneShotCall<R> call = new OneShotCall<>(address);
-        ManagedChannel channel = RpcChannel.to(address, credentials).build();
+        ManagedChannel channel =
+                RpcChannel.to(address, credentials).intercept(interceptors).build();
         ClientCalls.asyncUnaryCall(
                 channel.newCall(method, CallOptions.DEFAULT.withDeadlineAfter(timeout)),
                 request,

@@ -28,15 +28,16 @@ public final class AccessControl {
 
     /** Allows everything. It is shared by all servers without TLS, so it retains no policy. */
     public static final AccessControl DISABLED =
-            new AccessControl(false, Set.of(), System::currentTimeMillis);
+            new AccessControl(false, Set.of(), System::currentTimeMillis, new AuditLog());
 
     private final boolean enabled;
     private final Set<String> nodeNames;
     private final LongSupplier wallClock;
-    private final AuditLog audit = new AuditLog(System::nanoTime);
+    private final AuditLog audit;
     private volatile PolicyIndex index = NO_POLICY; // written under the lock of this object
 
-    private AccessControl(boolean enabled, Set<String> nodeNames, LongSupplier wallClock) {
+    AccessControl(boolean enabled, Set<String> nodeNames, LongSupplier wallClock, AuditLog audit) {
+        this.audit = audit;
         this.enabled = enabled;
         this.nodeNames = Set.copyOf(nodeNames);
         this.wallClock = wallClock;
@@ -50,7 +51,7 @@ public final class AccessControl {
      * @param wallClock milliseconds since the Unix epoch, for the expiry of credentials
      */
     public static AccessControl enabled(Set<String> nodeNames, LongSupplier wallClock) {
-        return new AccessControl(true, nodeNames, wallClock);
+        return new AccessControl(true, nodeNames, wallClock, new AuditLog());
     }
 
     public boolean isEnabled() {
@@ -97,13 +98,16 @@ public final class AccessControl {
     public CallerIdentity authenticate(
             @Nullable X509Certificate certificate, @Nullable String authorization)
             throws StatusException {
-        CallerIdentity caller = identify(certificate, authorization);
+        CallerIdentity caller =
+                identify(
+                        certificate == null ? null : new PeerCertificate(certificate, this),
+                        authorization);
         var _ = privilegesOf(caller);
         return caller;
     }
 
     /** Finds the identity that credentials name. {@link #privilegesOf} must still accept it. */
-    CallerIdentity identify(@Nullable X509Certificate certificate, @Nullable String authorization)
+    CallerIdentity identify(@Nullable PeerCertificate certificate, @Nullable String authorization)
             throws StatusException {
         if (!enabled) {
             return CallerIdentity.ANONYMOUS;
@@ -114,19 +118,16 @@ public final class AccessControl {
         if (certificate == null) {
             return CallerIdentity.ANONYMOUS;
         }
-        if (hasExpired(certificate)) { // a connection or a TLS session can outlive it
+        if (certificate.hasExpired()) { // a connection or a TLS session can outlive it
             throw unauthenticated(
                     "the client certificate expired at %s; renew it"
-                            .formatted(certificate.getNotAfter().toInstant()));
+                            .formatted(certificate.expiry()));
         }
-        return isNode(certificate)
-                ? CallerIdentity.NODE
-                : CallerIdentity.user(CertificateNames.commonName(certificate));
+        return certificate.identity();
     }
 
-    /** Returns whether a certificate's validity period has ended. */
-    public boolean hasExpired(X509Certificate certificate) {
-        return wallClock.getAsLong() > certificate.getNotAfter().toInstant().toEpochMilli();
+    long currentTimeMillis() {
+        return wallClock.getAsLong();
     }
 
     private CallerIdentity identifyToken(String authorization) throws StatusException {

@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongSupplier;
+import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.spi.LoggingEventBuilder;
@@ -32,6 +33,9 @@ public final class AuditLog {
     private static final int MAX_VALUE_CHARS = 1_024;
     private static final String OTHER_CALLERS = "(others)";
 
+    /** An administrator may paste a complete token where a token ID or a name is expected. */
+    private static final Pattern TOKEN = Pattern.compile("flaredb_[\\w-]{32,}");
+
     private final Logger log;
     private final LongSupplier nanoClock;
     private final AtomicLong unauthenticated = new AtomicLong();
@@ -41,8 +45,8 @@ public final class AuditLog {
     private final Map<String, Long> denialsInWindow = new HashMap<>();
     private long windowStartNanos;
 
-    AuditLog(LongSupplier nanoClock) {
-        this(LoggerFactory.getLogger(LOGGER), nanoClock);
+    AuditLog() {
+        this(LoggerFactory.getLogger(LOGGER), System::nanoTime);
     }
 
     AuditLog(Logger log, LongSupplier nanoClock) {
@@ -168,8 +172,10 @@ public final class AuditLog {
         return reason == null ? result : result.addKeyValue("reason", printable(reason));
     }
 
-    /** Escapes everything but printable ASCII, so that a caller cannot forge a log line. */
-    static String printable(String text) {
+    /** Removes tokens, and escapes all but printable ASCII so that a caller cannot forge a line. */
+    static String printable(String value) {
+        String start = value.substring(0, Math.min(value.length(), 2 * MAX_VALUE_CHARS));
+        String text = TOKEN.matcher(start).replaceAll("(token)");
         StringBuilder escaped = new StringBuilder();
         for (int i = 0; i < text.length(); i++) {
             if (escaped.length() >= MAX_VALUE_CHARS) {

@@ -12,8 +12,8 @@ public final class Privileges {
             new Privileges(
                     List.of(Grant.newBuilder().setPermission(Permission.PERMISSION_ADMIN).build()));
 
-    private final KeyRangeSet readable;
-    private final KeyRangeSet writable;
+    private final PrefixSet readable;
+    private final PrefixSet writable;
     private final boolean clusterAdmin;
 
     Privileges(List<Grant> grants) {
@@ -23,8 +23,8 @@ public final class Privileges {
                 grants.stream().anyMatch(grant -> isAdmin(grant) && grant.getPrefix().isEmpty());
     }
 
-    private static KeyRangeSet keysWith(Permission permission, List<Grant> grants) {
-        return new KeyRangeSet(
+    private static PrefixSet keysWith(Permission permission, List<Grant> grants) {
+        return new PrefixSet(
                 grants.stream()
                         .filter(grant -> grant.getPermission() == permission || isAdmin(grant))
                         .map(grant -> Bytes.wrap(grant.getPrefix().toByteArray()))

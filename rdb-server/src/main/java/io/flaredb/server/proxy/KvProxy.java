@@ -19,6 +19,7 @@ import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.RequestMemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
@@ -134,7 +135,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         Deadline deadline =
                 Deadline.after(timeoutFor(context.remainingTime()), context::isCancelled);
         PageAllowance page = new PageAllowance(budget, deadline, maxResponseBytes);
-        Futures.started(() -> start(method, request, deadline, page))
+        Futures.started(() -> start(method, request, context.caller(), deadline, page))
                 .whenComplete((response, error) -> {
                     page.release();
                     budget.release(sizeBytes);
@@ -160,12 +161,19 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     }
 
     private <Q, R> CompletableFuture<R> start(
-            KvMethod<Q, R> method, Q request, Deadline deadline, PageAllowance page) {
+            KvMethod<Q, R> method,
+            Q request,
+            CallerIdentity caller,
+            Deadline deadline,
+            PageAllowance page) {
         // Requests share route lookups and streams, which must not end with this caller's call.
         Context callerContext = Context.ROOT.attach();
         try {
-            return new ForwardedRequest(senderFor(method, request), deadline, page)
-                    .start(method, request);
+            KvSender sender = senderFor(method, request);
+            if (caller.kind() == CallerIdentity.Kind.USER) {
+                sender = new OnBehalfOfSender(caller.name(), sender);
+            }
+            return new ForwardedRequest(sender, deadline, page).start(method, request);
         } finally {
             Context.ROOT.detach(callerContext);
         }

@@ -18,6 +18,10 @@ record InFlightRequest<R>(
         long slowLogStartNanos,
         long regionId) {
 
+    InFlightRequest<R> withContext(RequestContext value) {
+        return new InFlightRequest<>(method, value, responder, metrics, startNanos);
+    }
+
     void succeed(R response) {
         metrics.recordSuccess(method, startNanos);
         logIfSlow(null);

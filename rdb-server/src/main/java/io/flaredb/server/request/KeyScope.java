@@ -14,9 +14,6 @@ sealed interface KeyScope {
         return new Keys(List.of(key));
     }
 
-    /** Returns the ranges to authorize. */
-    List<KeyRange> ranges();
-
     /**
      * Checks that the region can serve the operation.
      *
@@ -27,11 +24,6 @@ sealed interface KeyScope {
     /** Individual keys, all of which must be in the region. */
     record Keys(List<Bytes> keys) implements KeyScope {
         @Override
-        public List<KeyRange> ranges() {
-            return keys.stream().map(key -> new KeyRange(key, key.next())).toList();
-        }
-
-        @Override
         public void checkWithin(RegionPeer region) {
             for (int i = 0; i < keys.size(); i++) {
                 region.checkContains(keys.get(i));
@@ -41,11 +33,6 @@ sealed interface KeyScope {
 
     /** A range that must be entirely in the region. */
     record WholeRange(KeyRange range) implements KeyScope {
-        @Override
-        public List<KeyRange> ranges() {
-            return List.of(range);
-        }
-
         @Override
         public void checkWithin(RegionPeer region) {
             region.checkContains(range.startInclusive());
@@ -58,11 +45,6 @@ sealed interface KeyScope {
      * the region, or be empty.
      */
     record ScanRange(KeyRange range, boolean reverse) implements KeyScope {
-        @Override
-        public List<KeyRange> ranges() {
-            return List.of(range);
-        }
-
         @Override
         public void checkWithin(RegionPeer region) {
             if (reverse && !range.endExclusive().isEmpty()) {

@@ -1,6 +1,5 @@
 package io.flaredb.server.request;
 
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.raft.group.RaftGroup.Consistency;
@@ -36,7 +35,7 @@ public final class KvHandler {
     private final WriteHandler writes;
     private final SessionOwners owners;
     private final ReservationHandler reservations;
-    private final Authorizer authorizer;
+    private final KvAuthorizer authorizer;
     private final SlowRequestLog slowLog;
     private final RequestMetrics localMetrics;
     private final RequestMetrics forwardingMetrics;
@@ -54,7 +53,6 @@ public final class KvHandler {
             ReadPool readPool,
             Consistency readConsistency,
             WriteAdmission writeAdmission,
-            Authorizer authorizer,
             ServerEnvironment environment,
             ClusterVersion clusterVersion,
             Consumer<Throwable> onCorruption) {
@@ -68,7 +66,7 @@ public final class KvHandler {
                         reads);
         this.owners = new SessionOwners(clusterVersion);
         this.writes = new WriteHandler(router, writeAdmission, reservations, environment.clock());
-        this.authorizer = authorizer;
+        this.authorizer = new KvAuthorizer(environment.accessControl());
         this.slowLog =
                 new SlowRequestLog(
                         LoggerFactory.getLogger(SlowRequestLog.class),
@@ -115,16 +113,19 @@ public final class KvHandler {
                         slowLog.start(context.caller()),
                         target.getRegionId());
         KvOperation<R> operation;
-        RequestFailure denial;
         try {
-            operation = operations.prepare(method, request);
-            denial = authorize(context.caller(), operation);
+            if (!target.getOnBehalfOf().isEmpty()) {
+                CallerIdentity user =
+                        authorizer.onBehalfOf(method, context.caller(), target.getOnBehalfOf());
+                inFlight = inFlight.withContext(new ForwardedContext(user, context));
+            }
+            operation =
+                    authorizer.authorize(
+                            method,
+                            inFlight.context().caller(),
+                            operations.prepare(method, request));
         } catch (RuntimeException e) {
             inFlight.fail(e);
-            return;
-        }
-        if (denial != null) {
-            inFlight.fail(denial);
             return;
         }
         if (!namesRegion) {
@@ -169,28 +170,5 @@ public final class KvHandler {
                         inFlight.fail(failure);
                     }
                 });
-    }
-
-    /**
-     * Returns the failure for the first range that the authorizer denies, or null if there is none.
-     */
-    private @Nullable RequestFailure authorize(CallerIdentity caller, KvOperation<?> operation) {
-        if (authorizer == Authorizer.ALLOW_ALL) {
-            return null; // avoids allocating a range for each key
-        }
-        for (KeyRange keys : operation.scope().ranges()) {
-            if (!authorizer.allows(caller, operation.permission(), keys)) {
-                return new RequestFailure(
-                        RequestFailure.Code.PERMISSION_DENIED,
-                        "%s does not have %s permission for the key range [%s, %s)"
-                                .formatted(
-                                        caller.name(),
-                                        operation.permission(),
-                                        keys.startInclusive(),
-                                        keys.endExclusive()),
-                        null);
-            }
-        }
-        return null;
     }
 }

@@ -35,7 +35,9 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
     public enum Code {
         /** The request is invalid and had no effect. */
         INVALID_ARGUMENT,
-        /** The authorizer rejected the request, which had no effect. */
+        /** The caller's token or user is no longer valid. The request had no effect. */
+        UNAUTHENTICATED,
+        /** The caller lacks a permission. The request had no effect. */
         PERMISSION_DENIED,
         /** The state of the cluster does not allow the request, which had no effect. */
         FAILED_PRECONDITION,
@@ -85,6 +87,7 @@ public record RequestFailure(Code code, String message, @Nullable Throwable caus
         Code code =
                 switch (cause) {
                     case IllegalArgumentException _ -> Code.INVALID_ARGUMENT;
+                    case RequestDeniedException denied -> denied.code();
                     // A configuration change calls PD only before it starts.
                     case ChangeRejectedException _, PdException _ -> Code.FAILED_PRECONDITION;
                     case ChangeFailedException _, ConsistencyCheckException _ -> Code.UNAVAILABLE;

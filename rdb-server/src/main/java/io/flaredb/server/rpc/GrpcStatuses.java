@@ -22,6 +22,7 @@ final class GrpcStatuses {
         Status status =
                 switch (failure.code()) {
                     case INVALID_ARGUMENT -> Status.INVALID_ARGUMENT;
+                    case UNAUTHENTICATED -> Status.UNAUTHENTICATED;
                     case PERMISSION_DENIED -> Status.PERMISSION_DENIED;
                     case FAILED_PRECONDITION -> Status.FAILED_PRECONDITION;
                     case UNAVAILABLE -> Status.UNAVAILABLE;

@@ -52,6 +52,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
     private final ServerCallStreamObserver<BatchCommandsResponse> call;
     private final Executor loop;
     private final Thread loopThread = Thread.currentThread();
+    private final CallerIdentity caller = CallerIdentity.current();
     private final @Nullable Deadline deadline = Context.current().getDeadline();
     private final ResponseMemoryBudget storeBudget;
     private final Consumer<ServerCommandStream> onClose;
@@ -99,7 +100,7 @@ final class ServerCommandStream implements StreamObserver<BatchCommandsRequest>,
 
     @Override
     public CallerIdentity caller() {
-        return CallerIdentity.ANONYMOUS;
+        return caller;
     }
 
     @Override

@@ -22,6 +22,7 @@ final class UnaryResponder<R> implements Responder<R>, RequestContext {
 
     private final ServerCallStreamObserver<R> call;
     private final ResponseMemoryBudget budget;
+    private final CallerIdentity caller = CallerIdentity.current();
     private final @Nullable Deadline deadline = Context.current().getDeadline();
 
     /** The size of the unsent response, or {@link #CLOSED} once the call has ended. */
@@ -41,7 +42,7 @@ final class UnaryResponder<R> implements Responder<R>, RequestContext {
 
     @Override
     public CallerIdentity caller() {
-        return CallerIdentity.ANONYMOUS;
+        return caller;
     }
 
     /** gRPC also cancels a call when its deadline passes. */

@@ -7,13 +7,12 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
-import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.admission.ReadLimits;
+import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
-import io.grpc.ManagedChannelBuilder;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -50,13 +49,14 @@ final class GrpcStoreFixture implements AutoCloseable {
         server =
                 RpcServer.start(
                         HostAndPort.parse("127.0.0.1:0"),
-                        ServerEnvironment.DEFAULT,
+                        options.environment(),
                         List.of(service),
                         Duration.ofSeconds(5),
                         loops);
         channel =
-                ManagedChannelBuilder.forTarget(server.address().toString())
-                        .usePlaintext()
+                Grpc.newChannelBuilder(
+                                server.address().toString(),
+                                options.environment().channelCredentials())
                         .maxInboundMessageSize(32 << 20)
                         .build();
     }

@@ -2,12 +2,12 @@ package io.flaredb.server.rpc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
-import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
+import io.flaredb.proto.auth.AccessPolicy;
+import io.flaredb.proto.auth.Permission;
+import io.flaredb.proto.auth.Role;
 import io.flaredb.proto.kv.BatchCommand;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchResponse;
@@ -18,19 +18,20 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.admission.ReadLimits;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.server.request.Authorizer;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.storage.RegionId;
+import io.flaredb.testcerts.TestCertificates;
 import io.grpc.CallOptions;
-import io.grpc.MethodDescriptor;
 import io.grpc.MethodDescriptor.PrototypeMarshaller;
+import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import io.grpc.stub.ClientCalls;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -39,10 +40,12 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -53,8 +56,23 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** Tests that every transport and every operation goes through the one request path. */
 @Timeout(60)
 class RequestPathTest {
+    private static final String USER = "alice";
     private static final ByteString KEY = ByteString.copyFromUtf8("k");
     private static final ByteString SECRET = ByteString.copyFromUtf8("secret");
+
+    /** The methods whose responses reveal no stored value. */
+    private static final Set<KvMethod<?, ?>> WRITE_ONLY =
+            Set.of(
+                    KvMethod.RAW_PUT,
+                    KvMethod.RAW_DELETE,
+                    KvMethod.RAW_BATCH_PUT,
+                    KvMethod.RAW_DELETE_RANGE,
+                    KvMethod.CAS_PUT,
+                    KvMethod.CAS_DELETE_RANGE,
+                    KvMethod.RESOLVE_WRITE);
+
+    @SuppressWarnings("NullAway.Init")
+    private static ServerEnvironment tls;
 
     enum Transport {
         UNARY,
@@ -62,26 +80,38 @@ class RequestPathTest {
         DIRECT
     }
 
-    private record AccessCheck(CallerIdentity caller, KeyAccess permission, KeyRange keys) {}
-
     @TempDir Path dataDir;
     private final MeterRegistry meters = new SimpleMeterRegistry();
-    private final List<AccessCheck> checks = new CopyOnWriteArrayList<>();
-    private volatile boolean protectsSecret = true;
+    private final AccessControl access = AccessControl.enabled(Set.of(), System::currentTimeMillis);
     private GrpcStoreFixture store;
+
+    @BeforeAll
+    static void issueCertificates(@TempDir Path directory) {
+        TestCertificates ca = new TestCertificates(directory);
+        tls =
+                ServerEnvironment.DEFAULT.withCredentials(
+                        ca.node().serverCredentials(), ca.client(USER).channelCredentials());
+    }
 
     @BeforeEach
     void start() {
-        Authorizer authorizer =
-                (caller, permission, keys) -> {
-                    checks.add(new AccessCheck(caller, permission, keys));
-                    return !protectsSecret || !keys.contains(Bytes.utf8("secret"));
-                };
         StoreOptions options =
                 StoreOptions.defaults()
-                        .withAuthorizer(authorizer)
-                        .withEnvironment(ServerEnvironment.DEFAULT.withMeterRegistry(meters));
+                        .withEnvironment(tls.withAccessControl(access).withMeterRegistry(meters));
         store = new GrpcStoreFixture(dataDir, options, ReadLimits.DEFAULT, _ -> {});
+        grantOnly(KEY, Permission.PERMISSION_READ, Permission.PERMISSION_WRITE);
+    }
+
+    /** Replaces the permissions of the user who makes all calls. */
+    private void grantOnly(ByteString prefix, Permission... permissions) {
+        AccessPolicy.Builder policy =
+                AccessPolicy.newBuilder().setRevision(access.policy().getRevision() + 1);
+        policy.addUsersBuilder().setName(USER).addRoles("role");
+        Role.Builder role = policy.addRolesBuilder().setName("role");
+        for (Permission permission : permissions) {
+            role.addGrantsBuilder().setPrefix(prefix).setPermission(permission);
+        }
+        access.update(policy.build());
     }
 
     @AfterEach
@@ -108,14 +138,6 @@ class RequestPathTest {
                                 .hasRegionNotFound())
                 .isTrue();
 
-        CallerIdentity caller =
-                transport == Transport.DIRECT ? CallerIdentity.EMBEDDED : CallerIdentity.ANONYMOUS;
-        assertThat(checks)
-                .containsExactly(
-                        new AccessCheck(caller, KeyAccess.WRITE, only("k")),
-                        new AccessCheck(caller, KeyAccess.READ, only("k")),
-                        new AccessCheck(caller, KeyAccess.WRITE, only("secret")),
-                        new AccessCheck(caller, KeyAccess.READ, only("k")));
         assertThat(meters.get("flaredb.request.duration").timers())
                 .extracting(timer ->
                         timer.getId().getTag("operation")
@@ -130,7 +152,7 @@ class RequestPathTest {
                         "RawPut permission_denied 1",
                         "RawGet region_not_found 1");
 
-        protectsSecret = false;
+        grantOnly(ByteString.EMPTY, Permission.PERMISSION_ADMIN);
         assertThat(call(transport, KvMethod.RAW_GET, get(SECRET)).hasValue()).isFalse();
     }
 
@@ -159,15 +181,59 @@ class RequestPathTest {
 
     private <Q, R> void assertExecutedAndAuthorized(Transport transport, KvMethod<Q, R> method) {
         Q request = requestThatAccessesSecret(method);
-        protectsSecret = true;
+        grantOnly(KEY, Permission.PERMISSION_ADMIN);
         assertThatThrownBy(() -> call(transport, method, request), "%s", method)
                 .hasMessageContaining("PERMISSION_DENIED");
-        assertThat(checks.getLast().permission() == KeyAccess.READ)
+
+        grantOnly(ByteString.EMPTY, Permission.PERMISSION_READ);
+        assertThat(isAllowed(transport, method, request))
                 .as("%s needs only read permission", method)
                 .isEqualTo(method.kind() == KvMethod.Kind.READ);
 
-        protectsSecret = false;
+        grantOnly(ByteString.EMPTY, Permission.PERMISSION_WRITE);
+        assertThat(isAllowed(transport, method, request))
+                .as("%s needs only write permission", method)
+                .isEqualTo(WRITE_ONLY.contains(method));
+
+        grantOnly(ByteString.EMPTY, Permission.PERMISSION_ADMIN);
         assertThat(method.regionError(call(transport, method, request))).as("%s", method).isNull();
+    }
+
+    private <Q> boolean isAllowed(Transport transport, KvMethod<Q, ?> method, Q request) {
+        try {
+            call(transport, method, request);
+            return true;
+        } catch (RuntimeException e) {
+            assertThat(e).hasMessageContaining("PERMISSION_DENIED");
+            return false;
+        }
+    }
+
+    @Test
+    void resolveWriteRevealsNoValueWithoutReadPermission() {
+        var increment = requestThatAccessesSecret(KvMethod.CAS_INCREMENT);
+        var resolve =
+                ResolveWriteRequest.newBuilder()
+                        .setContext(store.context())
+                        .setKey(SECRET)
+                        .setRequestId(increment.getRequestId())
+                        .build();
+        grantOnly(SECRET, Permission.PERMISSION_ADMIN);
+        call(Transport.UNARY, KvMethod.CAS_INCREMENT, increment);
+        assertThat(call(Transport.UNARY, KvMethod.RESOLVE_WRITE, resolve).hasIncrement()).isTrue();
+
+        grantOnly(SECRET, Permission.PERMISSION_WRITE);
+
+        assertThat(isAllowed(Transport.UNARY, KvMethod.RESOLVE_WRITE, resolve)).isFalse();
+    }
+
+    @Test
+    void reservationNeedsWritePermission() {
+        var get = requestThatAccessesSecret(KvMethod.CAS_GET).toBuilder();
+        get.getReservationBuilder().setUpdateId(1);
+        grantOnly(SECRET, Permission.PERMISSION_READ);
+
+        assertThat(isAllowed(Transport.STREAM, KvMethod.CAS_GET, get.build())).isFalse();
     }
 
     /** Builds a valid request. In a batch, the secret key comes after a permitted key. */
@@ -290,7 +356,9 @@ class RequestPathTest {
                             store.channel(), method.descriptor(), CallOptions.DEFAULT, request);
             case STREAM -> callOnStream(Objects.requireNonNull(method.batching()), request);
             case DIRECT ->
-                    DirectCalls.execute(store.node(), method, request, DirectCalls.EMBEDDED).join();
+                    DirectCalls.execute(
+                                    store.node(), method, request, () -> CallerIdentity.user(USER))
+                            .join();
         };
     }
 
@@ -323,9 +391,5 @@ class RequestPathTest {
 
     private RawGetRequest get(ByteString key) {
         return RawGetRequest.newBuilder().setContext(store.context()).setKey(key).build();
-    }
-
-    private static KeyRange only(String key) {
-        return new KeyRange(Bytes.utf8(key), Bytes.utf8(key).next());
     }
 }

@@ -9,11 +9,11 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** The union of the keys of some prefixes, as sorted and disjoint ranges. Immutable. */
-final class KeyRangeSet {
+final class PrefixSet {
     private final List<KeyRange> ranges = new ArrayList<>();
     private final Bytes[] starts;
 
-    KeyRangeSet(Collection<Bytes> prefixes) {
+    PrefixSet(Collection<Bytes> prefixes) {
         for (Bytes prefix : prefixes.stream().sorted().toList()) {
             KeyRange next = KeyRange.startingWith(prefix);
             if (!ranges.isEmpty()
@@ -28,12 +28,12 @@ final class KeyRangeSet {
     }
 
     boolean contains(Bytes key) {
-        return rangeOf(key) != null;
+        KeyRange range = floor(key);
+        return range != null && range.contains(key);
     }
 
-    /** Returns whether the set has the range's start key and all of the range's keys. */
     boolean contains(KeyRange keys) {
-        KeyRange range = rangeOf(keys.startInclusive());
+        KeyRange range = floor(keys.startInclusive());
         if (range == null) {
             return false;
         }
@@ -42,9 +42,10 @@ final class KeyRangeSet {
                 || (!end.isEmpty() && end.compareTo(range.endExclusive()) <= 0);
     }
 
-    private @Nullable KeyRange rangeOf(Bytes key) {
+    /** Returns the last range that starts at or before a key. */
+    private @Nullable KeyRange floor(Bytes key) {
         int index = Arrays.binarySearch(starts, key);
         int floor = index >= 0 ? index : -index - 2;
-        return floor >= 0 && ranges.get(floor).contains(key) ? ranges.get(floor) : null;
+        return floor >= 0 ? ranges.get(floor) : null;
     }
 }

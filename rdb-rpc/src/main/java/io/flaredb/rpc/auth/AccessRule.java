@@ -1,0 +1,119 @@
+package io.flaredb.rpc.auth;
+
+import io.flaredb.proto.auth.AuthGrpc;
+import io.flaredb.proto.auth.PolicyDistributionGrpc;
+import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.node.AddressProbeGrpc;
+import io.flaredb.proto.node.ClusterInitGrpc;
+import io.flaredb.proto.pd.PdMembershipGrpc;
+import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.raft.RaftGrpc;
+import io.flaredb.proto.recovery.PdRecoveryGrpc;
+import io.flaredb.proto.recovery.StoreCheckpointGrpc;
+import io.flaredb.proto.region.FlareRegionGrpc;
+import io.flaredb.proto.region.FlareStoreGrpc;
+import io.grpc.MethodDescriptor;
+import io.grpc.health.v1.HealthGrpc;
+import io.grpc.reflection.v1.ServerReflectionGrpc;
+import java.util.HashMap;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/** The table of which callers may call each RPC. A server with TLS denies an unlisted RPC. */
+public enum AccessRule {
+    /** Any caller, also one without credentials. */
+    PUBLIC,
+    /** Any node or existing user. These RPCs reveal no stored keys except region boundaries. */
+    AUTHENTICATED,
+    /** Any node or existing user. The store's request handler then checks each command's keys. */
+    KEYS,
+    /** A cluster administrator or a node. Every call is recorded in the audit log. */
+    ADMIN,
+    /** Only a node that acts for itself. */
+    NODE;
+
+    private static final Map<String, AccessRule> BY_METHOD = new HashMap<>();
+
+    static {
+        PUBLIC.appliesTo(HealthGrpc.getCheckMethod(), HealthGrpc.getWatchMethod());
+        AUTHENTICATED.appliesTo(
+                ServerReflectionGrpc.getServerReflectionInfoMethod(),
+                PlacementDriverGrpc.getGetClusterInfoMethod(),
+                PlacementDriverGrpc.getListMembersMethod(),
+                PlacementDriverGrpc.getGetTsoMethod(),
+                PlacementDriverGrpc.getStreamTsoMethod(),
+                PlacementDriverGrpc.getGetRegionMethod(),
+                PlacementDriverGrpc.getScanRegionsMethod(),
+                PlacementDriverGrpc.getGetStoreMethod(),
+                PlacementDriverGrpc.getListStoresMethod(),
+                PlacementDriverGrpc.getGetConfigMethod(),
+                PlacementDriverGrpc.getListSchedulersMethod(),
+                FlareRegionGrpc.getCheckWritableMethod(),
+                AuthGrpc.getWhoAmIMethod());
+        KEYS.appliesTo(FlareKvGrpc.getBatchCommandsMethod());
+        KvMethod.values().forEach(method -> KEYS.appliesTo(method.descriptor()));
+        ADMIN.appliesTo(
+                PlacementDriverGrpc.getAddMemberMethod(),
+                PlacementDriverGrpc.getRemoveMemberMethod(),
+                PlacementDriverGrpc.getTransferPdLeaderMethod(),
+                PlacementDriverGrpc.getRemoveStoreMethod(),
+                PlacementDriverGrpc.getDecommissionStoreMethod(),
+                PlacementDriverGrpc.getSetReplicasMethod(),
+                PlacementDriverGrpc.getSetSchedulerPausedMethod(),
+                PlacementDriverGrpc.getRecoverRegionsMethod(),
+                FlareRegionGrpc.getTransferLeaderMethod(),
+                FlareRegionGrpc.getAddPeerMethod(),
+                FlareRegionGrpc.getRemovePeerMethod(),
+                FlareRegionGrpc.getComputeHashMethod(),
+                FlareRegionGrpc.getGetHashMethod(),
+                FlareStoreGrpc.getCompactMethod(),
+                ClusterInitGrpc.getInitClusterMethod(),
+                PdRecoveryGrpc.getRebuildPdMethod(),
+                AuthGrpc.getGetPolicyMethod(),
+                AuthGrpc.getCreateUserMethod(),
+                AuthGrpc.getDeleteUserMethod(),
+                AuthGrpc.getGrantRoleMethod(),
+                AuthGrpc.getRevokeRoleMethod(),
+                AuthGrpc.getCreateTokenMethod(),
+                AuthGrpc.getRevokeTokenMethod(),
+                AuthGrpc.getCreateRoleMethod(),
+                AuthGrpc.getDeleteRoleMethod(),
+                AuthGrpc.getGrantPermissionMethod(),
+                AuthGrpc.getRevokePermissionMethod());
+        NODE.appliesTo(
+                RaftGrpc.getReplicateMethod(),
+                RaftGrpc.getHeartbeatMethod(),
+                RaftGrpc.getFetchRegionMethod(),
+                PlacementDriverGrpc.getRegisterStoreMethod(),
+                PlacementDriverGrpc.getBootstrapMethod(),
+                PlacementDriverGrpc.getStoreHeartbeatMethod(),
+                PlacementDriverGrpc.getRegionHeartbeatMethod(),
+                PlacementDriverGrpc.getAllocatePeerIdMethod(),
+                PdMembershipGrpc.getProbeMemberMethod(),
+                PdMembershipGrpc.getCreateMemberMethod(),
+                FlareRegionGrpc.getCreateReplicaMethod(),
+                FlareRegionGrpc.getDestroyReplicaMethod(),
+                FlareRegionGrpc.getGetMembershipMethod(),
+                FlareStoreGrpc.getGetReplicaStatesMethod(),
+                FlareStoreGrpc.getGetLostStoresMethod(),
+                AddressProbeGrpc.getIdentifyMethod(),
+                AddressProbeGrpc.getCheckAddressMethod(),
+                ClusterInitGrpc.getGetNodeInfoMethod(),
+                StoreCheckpointGrpc.getGetGenerationMethod(),
+                StoreCheckpointGrpc.getGetStoreReportMethod(),
+                StoreCheckpointGrpc.getFencePdMethod(),
+                PolicyDistributionGrpc.getPushPolicyMethod());
+    }
+
+    private void appliesTo(MethodDescriptor<?, ?>... methods) {
+        for (MethodDescriptor<?, ?> method : methods) {
+            BY_METHOD.put(method.getFullMethodName(), this);
+        }
+    }
+
+    /** Returns the rule of an RPC, or null if it has none. */
+    public static @Nullable AccessRule of(MethodDescriptor<?, ?> method) {
+        return BY_METHOD.get(method.getFullMethodName());
+    }
+}

@@ -1,0 +1,72 @@
+package io.flaredb.rpc.auth;
+
+import io.grpc.Attributes;
+import io.grpc.Grpc;
+import io.grpc.ServerTransportFilter;
+import java.security.cert.X509Certificate;
+import java.time.Instant;
+import javax.net.ssl.SSLPeerUnverifiedException;
+import javax.net.ssl.SSLSession;
+
+/** The identity and expiry of a connection's verified client certificate. Thread-safe. */
+public final class PeerCertificate {
+    /** The transport attribute. It is absent if the client has presented no certificate. */
+    public static final Attributes.Key<PeerCertificate> ATTRIBUTE =
+            Attributes.Key.create("peer-certificate");
+
+    private final AccessControl access;
+    private final CallerIdentity identity;
+    private final long expiryMs;
+    private final boolean wasValidAtHandshake;
+
+    PeerCertificate(X509Certificate certificate, AccessControl access) {
+        this.access = access;
+        this.identity =
+                access.isNode(certificate)
+                        ? CallerIdentity.NODE
+                        : CallerIdentity.user(CertificateNames.commonName(certificate));
+        this.expiryMs = certificate.getNotAfter().toInstant().toEpochMilli();
+        this.wasValidAtHandshake = access.currentTimeMillis() <= expiryMs;
+    }
+
+    /** Returns a filter that sets {@link #ATTRIBUTE} on each new connection. */
+    public static ServerTransportFilter reader(AccessControl access) {
+        return new ServerTransportFilter() {
+            @Override
+            public Attributes transportReady(Attributes transport) {
+                SSLSession session = transport.get(Grpc.TRANSPORT_ATTR_SSL_SESSION);
+                try {
+                    return session != null
+                                    && session.getPeerCertificates()[0]
+                                            instanceof X509Certificate leaf
+                            ? transport.toBuilder()
+                                    .set(ATTRIBUTE, new PeerCertificate(leaf, access))
+                                    .build()
+                            : transport;
+                } catch (SSLPeerUnverifiedException e) {
+                    return transport; // the client has presented no certificate
+                }
+            }
+        };
+    }
+
+    CallerIdentity identity() {
+        return identity;
+    }
+
+    Instant expiry() {
+        return Instant.ofEpochMilli(expiryMs);
+    }
+
+    boolean hasExpired() {
+        return access.currentTimeMillis() > expiryMs;
+    }
+
+    /**
+     * Returns whether the connection has outlived the certificate. The server then closes the
+     * connection instead of denying its calls, because the client may have a renewed certificate.
+     */
+    public boolean hasExpiredSinceHandshake() {
+        return wasValidAtHandshake && hasExpired();
+    }
+}

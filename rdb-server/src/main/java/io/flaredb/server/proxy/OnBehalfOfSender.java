@@ -1,0 +1,59 @@
+package io.flaredb.server.proxy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.spi.KvWrite;
+import io.flaredb.client.spi.RegionRef;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Names a user in every request that it sends. The receiving store then runs the request with the
+ * permissions of that user instead of those of the forwarding node.
+ */
+record OnBehalfOfSender(String user, KvSender sender) implements KvSender {
+    private record UserRegion(long regionId, KeyRange range, RegionContext context)
+            implements RegionRef {}
+
+    @Override
+    public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
+        return sender.locate(key, deadline).thenApply(this::withUser);
+    }
+
+    @Override
+    public <Q, R, T> CompletableFuture<T> read(
+            KvMethod<Q, R> method,
+            Bytes key,
+            Function<RegionRef, Q> request,
+            BiFunction<RegionRef, R, T> result,
+            Deadline deadline) {
+        return sender.read(
+                method, key, region -> request.apply(withUser(region)), result, deadline);
+    }
+
+    @Override
+    public <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
+            KvWrite<Q, R, T> write, Deadline deadline) {
+        return sender.write(
+                new KvWrite<Q, R, T>(
+                        write.method(),
+                        write.keys(),
+                        (region, id) -> write.request().apply(withUser(region), id),
+                        write.result(),
+                        write.outcome()),
+                deadline);
+    }
+
+    private RegionRef withUser(RegionRef region) {
+        return new UserRegion(
+                region.regionId(),
+                region.range(),
+                region.context().toBuilder().setOnBehalfOf(user).build());
+    }
+}

@@ -1,0 +1,145 @@
+package io.flaredb.server.request;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.session.DedupResult;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.rpc.auth.Privileges;
+import io.grpc.Status;
+import io.grpc.StatusException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Checks every key and range of a key-value request against the current access policy, and records
+ * denials in the audit log. Never blocks. Thread-safe.
+ */
+final class KvAuthorizer {
+    private final AccessControl access;
+
+    KvAuthorizer(AccessControl access) {
+        this.access = access;
+    }
+
+    /**
+     * Returns the identity of the user whom a forwarding node names.
+     *
+     * @throws RequestDeniedException if the sender is not a node
+     */
+    CallerIdentity onBehalfOf(KvMethod<?, ?> method, CallerIdentity sender, String user) {
+        try {
+            return access.onBehalfOf(sender, user);
+        } catch (StatusException e) {
+            throw deny(method, sender, e.getStatus());
+        }
+    }
+
+    /**
+     * Authorizes an operation.
+     *
+     * @return the operation to execute
+     * @throws RequestDeniedException if the caller's credentials are no longer valid, or it lacks
+     *     the permission for any key
+     */
+    <R> KvOperation<R> authorize(
+            KvMethod<?, R> method, CallerIdentity caller, KvOperation<R> operation) {
+        if (!access.isEnabled()) {
+            return operation;
+        }
+        Privileges privileges;
+        try {
+            privileges = access.privilegesOf(caller);
+        } catch (StatusException e) {
+            throw deny(method, caller, e.getStatus());
+        }
+        require(method, caller, privileges, operation.permission(), operation.scope());
+        if (!(operation instanceof KvOperation.Resolve<R> resolve)) {
+            return operation;
+        }
+        return new KvOperation.Resolve<>(
+                resolve.scope(),
+                resolve.id(),
+                result -> {
+                    if (revealsStoredData(result)) {
+                        require(method, caller, privileges, KeyAccess.READ, resolve.scope());
+                    }
+                    return resolve.response().apply(result);
+                });
+    }
+
+    private static boolean revealsStoredData(DedupResult result) {
+        return !(result instanceof DedupResult.Fenced)
+                && switch (ResponseMapper.resultOf(result)) {
+                    case CommandResult.Written _, CommandResult.Swapped _ -> false;
+                    case CommandResult.Conflict _,
+                            CommandResult.BatchSwapped _,
+                            CommandResult.BatchConflict _,
+                            CommandResult.Incremented _,
+                            CommandResult.NotAnInteger _,
+                            CommandResult.Overflow _ ->
+                            true;
+                };
+    }
+
+    private void require(
+            KvMethod<?, ?> method,
+            CallerIdentity caller,
+            Privileges privileges,
+            KeyAccess needed,
+            KeyScope scope) {
+        String denied = findDenied(privileges, needed, scope);
+        if (denied == null) {
+            return;
+        }
+        String permission =
+                switch (needed) {
+                    case READ -> "the read permission";
+                    case WRITE -> "the write permission";
+                    case READ_WRITE -> "the read and write permissions";
+                };
+        throw deny(
+                method,
+                caller,
+                Status.PERMISSION_DENIED.withDescription(
+                        "%s needs %s for %s; ask an administrator for a role with that access"
+                                .formatted(caller, permission, denied)));
+    }
+
+    /** Describes the first key or range that is denied, or returns null if there is none. */
+    private static @Nullable String findDenied(
+            Privileges privileges, KeyAccess needed, KeyScope scope) {
+        return switch (scope) {
+            case KeyScope.Keys keys -> {
+                for (Bytes key : keys.keys()) {
+                    if (!privileges.allows(needed, key)) {
+                        yield "the key " + key;
+                    }
+                }
+                yield null;
+            }
+            case KeyScope.WholeRange whole -> findDenied(privileges, needed, whole.range());
+            case KeyScope.ScanRange scan -> findDenied(privileges, needed, scan.range());
+        };
+    }
+
+    private static @Nullable String findDenied(
+            Privileges privileges, KeyAccess needed, KeyRange range) {
+        if (privileges.allows(needed, range)) {
+            return null;
+        }
+        return "all keys from %s to %s"
+                .formatted(
+                        range.startInclusive().isEmpty() ? "the start" : range.startInclusive(),
+                        range.endExclusive().isEmpty() ? "the end" : range.endExclusive());
+    }
+
+    private RequestDeniedException deny(
+            KvMethod<?, ?> method, CallerIdentity caller, Status status) {
+        access.audit()
+                .denied(caller, String.valueOf(method.descriptor().getBareMethodName()), status);
+        return new RequestDeniedException(status);
+    }
+}
