@@ -2,6 +2,7 @@ package io.flaredb.raft.transport;
 
 import io.flaredb.proto.raft.RaftGrpc;
 import io.flaredb.raft.HostRole;
+import io.flaredb.rpc.auth.AccessRule;
 import io.grpc.BindableService;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
@@ -21,7 +22,7 @@ public record RaftServiceName(String name) implements ClientInterceptor {
         return new RaftServiceName(
                 switch (role) {
                     case STORE -> RaftGrpc.SERVICE_NAME;
-                    case PLACEMENT_DRIVER -> "flaredb.raft.v1.PdRaft";
+                    case PLACEMENT_DRIVER -> AccessRule.PD_RAFT_SERVICE;
                 });
     }
 

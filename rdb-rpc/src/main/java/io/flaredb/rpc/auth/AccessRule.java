@@ -33,6 +33,9 @@ public enum AccessRule {
     /** Only a node that acts for itself. */
     NODE;
 
+    /** The name under which PD members serve the Raft service. */
+    public static final String PD_RAFT_SERVICE = "flaredb.raft.v1.PdRaft";
+
     private static final Map<String, AccessRule> BY_METHOD = new HashMap<>();
 
     static {
@@ -104,6 +107,9 @@ public enum AccessRule {
                 StoreCheckpointGrpc.getGetStoreReportMethod(),
                 StoreCheckpointGrpc.getFencePdMethod(),
                 PolicyDistributionGrpc.getPushPolicyMethod());
+        for (MethodDescriptor<?, ?> method : RaftGrpc.getServiceDescriptor().getMethods()) {
+            BY_METHOD.put(PD_RAFT_SERVICE + "/" + method.getBareMethodName(), NODE);
+        }
     }
 
     private void appliesTo(MethodDescriptor<?, ?>... methods) {

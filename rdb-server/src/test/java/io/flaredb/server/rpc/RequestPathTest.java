@@ -2,6 +2,7 @@ package io.flaredb.server.rpc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
@@ -30,8 +31,8 @@ import io.flaredb.server.request.RequestContext;
 import io.flaredb.storage.RegionId;
 import io.flaredb.testcerts.TestCertificates;
 import io.grpc.CallOptions;
-import io.grpc.MethodDescriptor.PrototypeMarshaller;
 import io.grpc.MethodDescriptor;
+import io.grpc.MethodDescriptor.PrototypeMarshaller;
 import io.grpc.Status;
 import io.grpc.stub.ClientCalls;
 import io.micrometer.core.instrument.MeterRegistry;
