@@ -1,9 +1,6 @@
 package io.flaredb.rpc;
 
-import com.google.common.base.Throwables;
-import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
-import io.flaredb.rpc.auth.PeerCertificate;
 import io.grpc.Attributes;
 import io.grpc.Grpc;
 import io.grpc.Metadata;
@@ -18,7 +15,6 @@ import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelInboundHandlerAdapter;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioServerSocketChannel;
-import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -35,7 +31,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
-import javax.net.ssl.SSLHandshakeException;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -55,7 +50,6 @@ import org.slf4j.LoggerFactory;
  *   <li>If all slots are taken, a new connection replaces the oldest pending one. If there is none,
  *       the new connection is closed before the next one is accepted.
  *   <li>A connection that stays pending is closed after a timeout.
- *   <li>A connection is closed when its client certificate expires.
  * </ul>
  *
  * <p>Thread-safe.
@@ -88,7 +82,7 @@ final class ConnectionLimiter {
     private final ConnectionLimits limits;
     private final Duration firstCallTimeout;
     private final LongSupplier nanoClock;
-    private final AccessControl access;
+    private final boolean authenticates;
     private final LogRateLimiter warnings = new LogRateLimiter();
     private final AtomicLong rejected = new AtomicLong();
 
@@ -101,13 +95,14 @@ final class ConnectionLimiter {
      * Creates a limiter.
      *
      * @param firstCallTimeout how long a connection may stay pending
+     * @param authenticates whether the server authenticates its callers
      */
     ConnectionLimiter(
             ConnectionLimits limits,
             Duration firstCallTimeout,
             LongSupplier nanoClock,
-            AccessControl access) {
-        this.access = access;
+            boolean authenticates) {
+        this.authenticates = authenticates;
         this.limits = limits;
         this.firstCallTimeout = firstCallTimeout;
         this.nanoClock = nanoClock;
@@ -136,20 +131,6 @@ final class ConnectionLimiter {
                 .description("gRPC connections that were rejected because of a limit")
                 .tag("address", address)
                 .register(registry);
-    }
-
-    /** Closes the connections that have outlived their client certificate. Call it periodically. */
-    synchronized void closeExpired() {
-        if (!access.isEnabled()) {
-            return;
-        }
-        for (Connection connection : byEndpoints.values()) {
-            PeerCertificate certificate = connection.certificate;
-            ChannelHandlerContext context = connection.context;
-            if (certificate != null && context != null && certificate.hasExpiredSinceHandshake()) {
-                context.executor().execute(context::close); // a graceful close waits for streams
-            }
-        }
     }
 
     private synchronized int count(State state) {
@@ -248,8 +229,6 @@ final class ConnectionLimiter {
         private final long acceptedNanos = nanoClock.getAsLong();
         private volatile State state = State.PENDING; // written under the limiter's lock
         private volatile @Nullable ChannelHandlerContext context; // null until it has an event loop
-        private volatile @Nullable PeerCertificate certificate;
-        private boolean hasReceivedData; // owned by the event loop
 
         Connection(Channel channel) {
             this.channel = channel;
@@ -270,31 +249,6 @@ final class ConnectionLimiter {
                                     firstCallTimeout.toNanos(),
                                     TimeUnit.NANOSECONDS);
             channel.closeFuture().addListener(_ -> timeout.cancel(false));
-        }
-
-        @Override
-        public void channelRead(ChannelHandlerContext reader, Object data) {
-            if (!hasReceivedData) {
-                hasReceivedData = true;
-                SslHandler tls = reader.pipeline().get(SslHandler.class);
-                if (tls != null) {
-                    tls.handshakeFuture()
-                            .addListener(handshake -> auditHandshake(handshake.cause()));
-                }
-            }
-            reader.fireChannelRead(data);
-        }
-
-        /** Other exceptions are not logged, because they can quote a plaintext request. */
-        private void auditHandshake(@Nullable Throwable failure) {
-            if (failure instanceof SSLHandshakeException) {
-                access.audit()
-                        .denied(
-                                CallerIdentity.ANONYMOUS.from(endpoints.remote()),
-                                "TlsHandshake",
-                                Status.UNAUTHENTICATED.withDescription(
-                                        Throwables.getRootCause(failure).getMessage()));
-            }
         }
     }
 
@@ -329,11 +283,9 @@ final class ConnectionLimiter {
                             new Endpoints(
                                     transport.get(Grpc.TRANSPORT_ATTR_LOCAL_ADDR),
                                     transport.get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR)));
-            if (connection == null) { // already closed
-                return transport;
-            }
-            connection.certificate = transport.get(PeerCertificate.ATTRIBUTE);
-            return transport.toBuilder().set(CONNECTION, connection).build();
+            return connection == null // already closed
+                    ? transport
+                    : transport.toBuilder().set(CONNECTION, connection).build();
         }
     }
 
@@ -362,12 +314,12 @@ final class ConnectionLimiter {
         }
 
         private boolean isIdentified() {
-            return !access.isEnabled()
+            return !authenticates
                     || CallerIdentity.current().kind() != CallerIdentity.Kind.ANONYMOUS;
         }
 
         private boolean isFromStore(Metadata headers) {
-            if (access.isEnabled()) {
+            if (authenticates) {
                 CallerIdentity caller = CallerIdentity.current();
                 return caller.kind() == CallerIdentity.Kind.NODE || caller.forwarded();
             }

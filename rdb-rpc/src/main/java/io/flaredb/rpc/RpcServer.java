@@ -111,7 +111,6 @@ public final class RpcServer implements AutoCloseable {
             StreamRegistry builtInStreams,
             MutableHandlerRegistry internalServices,
             InboundMemoryLimiter internalMemory,
-            ConnectionLimiter connections,
             AccessControl access,
             HostAndPort address,
             Duration grace,
@@ -128,7 +127,7 @@ public final class RpcServer implements AutoCloseable {
                         .scheduleWithFixedDelay(
                                 () -> {
                                     health.update();
-                                    connections.closeExpired();
+
                                     access.audit().reportSuppressed();
                                 },
                                 intervalMillis,
@@ -257,12 +256,12 @@ public final class RpcServer implements AutoCloseable {
                         environment.connectionLimits(),
                         keepAlive,
                         environment.clock().monotonicClock(),
-                        access);
-        // Filters run in the order of their installation, and interceptors in reverse order.
-        builder.addTransportFilter(PeerCertificate.reader(access));
+                        access.isEnabled());
         connections.install(builder, tls == null ? _ -> {} : tls::add);
         if (access.isEnabled()) {
-            builder.intercept(new AccessInterceptor(access));
+            // The last interceptor runs first.
+            builder.addTransportFilter(PeerCertificate.reader(access))
+                    .intercept(new AccessInterceptor(access));
         }
         Server server = builder.build();
         try {
@@ -285,7 +284,6 @@ public final class RpcServer implements AutoCloseable {
                 builtInStreams,
                 internalServices,
                 internalMemory,
-                connections,
                 access,
                 address.withPort(server.getPort()),
                 grace,

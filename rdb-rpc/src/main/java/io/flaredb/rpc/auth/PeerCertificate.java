@@ -11,7 +11,7 @@ import javax.net.ssl.SSLSession;
 /** The identity and expiry of a connection's verified client certificate. Thread-safe. */
 public final class PeerCertificate {
     /** The transport attribute. It is absent if the client has presented no certificate. */
-    public static final Attributes.Key<PeerCertificate> ATTRIBUTE =
+    static final Attributes.Key<PeerCertificate> ATTRIBUTE =
             Attributes.Key.create("peer-certificate");
 
     private final AccessControl access;
@@ -63,10 +63,10 @@ public final class PeerCertificate {
     }
 
     /**
-     * Returns whether the connection has outlived the certificate. The server then closes the
-     * connection instead of denying its calls, because the client may have a renewed certificate.
+     * Returns whether the connection has outlived the certificate. Its calls may then be retried on
+     * a new connection, because the client may have a renewed certificate.
      */
-    public boolean hasExpiredSinceHandshake() {
+    boolean hasExpiredSinceHandshake() {
         return wasValidAtHandshake && hasExpired();
     }
 }
