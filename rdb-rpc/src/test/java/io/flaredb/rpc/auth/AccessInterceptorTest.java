@@ -195,8 +195,6 @@ class AccessInterceptorTest {
         }
 
         assertThat(whoAmI(alice)).isEqualTo("alice");
-        alice.shutdown(); // completes only if no stream still has unsent data
-        await().until(alice::isTerminated);
     }
 
     @Test

@@ -19,7 +19,15 @@ record InFlightRequest<R>(
         long regionId) {
 
     InFlightRequest<R> withContext(RequestContext value) {
-        return new InFlightRequest<>(method, value, responder, metrics, startNanos);
+        return new InFlightRequest<>(
+                method,
+                value,
+                responder,
+                metrics,
+                startNanos,
+                slowLog,
+                slowLogStartNanos,
+                regionId);
     }
 
     void succeed(R response) {
