@@ -143,7 +143,7 @@ final class TlsConnectionGuard {
     private void closeOutdated() {
         Instant now = Instant.now();
         TlsMaterial material = files.current();
-        for (Peer peer : peers) {
+        for (Peer peer : peers.toArray(Peer[]::new)) {
             String reason = peer.reasonToClose(material, now);
             if (reason != null && peers.remove(peer)) {
                 Channel channel = peer.context.channel();

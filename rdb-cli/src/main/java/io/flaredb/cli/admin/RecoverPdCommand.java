@@ -2,6 +2,7 @@ package io.flaredb.cli.admin;
 
 import io.flaredb.cli.command.ClientOptions;
 import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.DenialCheck;
 import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
@@ -142,6 +143,7 @@ final class RecoverPdCommand implements Callable<Integer> {
             }
             failures.add(probe.address() + " (" + probe.describeFailure() + ")");
         }
+        DenialCheck.throwIfAllDenied(probes);
         throw new CommandException(
                 ExitCode.UNAVAILABLE,
                 "no endpoint responds: "
@@ -168,6 +170,7 @@ final class RecoverPdCommand implements Callable<Integer> {
         if (response != null) {
             return response;
         }
+        DenialCheck.throwIfAllDenied(List.of(call));
         Status.Code code = call.status().getCode();
         String description = String.valueOf(call.status().getDescription());
         if (code == Status.Code.INVALID_ARGUMENT) {

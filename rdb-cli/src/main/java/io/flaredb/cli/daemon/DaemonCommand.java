@@ -187,8 +187,9 @@ public abstract class DaemonCommand implements Callable<Integer> {
     public final void check(Configuration configuration) {
         configuration.checkRequired();
         try {
+            List<ServerAddress> addresses = addresses();
             checkOptions();
-            checkSecurity();
+            checkSecurity(addresses);
             logOptions.check();
         } catch (ParameterException e) {
             throw new ParameterException(
@@ -205,8 +206,7 @@ public abstract class DaemonCommand implements Callable<Integer> {
     /** Returns the addresses of the gRPC servers that this command starts. */
     protected abstract List<ServerAddress> addresses();
 
-    private void checkSecurity() {
-        List<ServerAddress> addresses = addresses();
+    private void checkSecurity(List<ServerAddress> addresses) {
         security.check(
                 Stream.concat(
                                 addresses.stream().map(ServerAddress::listen),

@@ -1,6 +1,7 @@
 package io.flaredb.cli.node;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.cli.command.DenialCheck;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.client.FlareDb;
@@ -128,7 +129,9 @@ public final class InitClient {
     private @Nullable String tryCreate(InitClusterRequest request) {
         HostAndPort target = null;
         String problem = "";
-        for (OneShotCall<GetClusterInfoResponse> probe : probeEndpoints()) {
+        List<OneShotCall<GetClusterInfoResponse>> probes = probeEndpoints();
+        throwIfDenied(probes);
+        for (OneShotCall<GetClusterInfoResponse> probe : probes) {
             GetClusterInfoResponse info = probe.await();
             if (info == null) {
                 problem = "no node responds at " + probe.address() + ": " + probe.describeFailure();
@@ -154,6 +157,7 @@ public final class InitClient {
             nodes = response.getNodes();
             return null;
         }
+        throwIfDenied(List.of(call));
         Status status = call.status();
         alreadyInitialized = status.getCode() == Status.Code.ALREADY_EXISTS;
         return switch (status.getCode()) {
@@ -170,6 +174,13 @@ public final class InitClient {
                 yield "the request to " + target + " failed: " + call.describeFailure();
             }
         };
+    }
+
+    /** A denial does not prove that an earlier attempt has failed. */
+    private void throwIfDenied(List<? extends OneShotCall<?>> calls) {
+        if (!outcomeUnknown) {
+            DenialCheck.throwIfAllDenied(calls);
+        }
     }
 
     private static @Nullable String whyNotServing(FlareDb db, int pdMembers) {
