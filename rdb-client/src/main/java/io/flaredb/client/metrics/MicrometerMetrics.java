@@ -1,0 +1,81 @@
+package io.flaredb.client.metrics;
+
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.Gauge;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Tag;
+import io.micrometer.core.instrument.Tags;
+import io.micrometer.core.instrument.Timer;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.stream.LongStream;
+
+/**
+ * Reports a client's measurements to a Micrometer registry. The application must have {@code
+ * micrometer-core} on its class path. Thread-safe.
+ *
+ * <p>Clients that use the same registry must share one instance, or have different tags.
+ */
+public final class MicrometerMetrics implements ClientMetrics {
+    private static final Duration[] BUCKETS =
+            LongStream.of(250, 1_000, 2_500, 10_000, 25_000, 100_000, 250_000, 1_000_000, 5_000_000)
+                    .mapToObj(micros -> Duration.ofNanos(TimeUnit.MICROSECONDS.toNanos(micros)))
+                    .toArray(Duration[]::new);
+
+    private final MeterRegistry registry;
+    private final Tags tags;
+    private final LongAdder inFlight = new LongAdder();
+    private final Counter retries;
+
+    /** The timers by operation and result. */
+    private final Map<String, Map<String, Timer>> timers = new ConcurrentHashMap<>();
+
+    public MicrometerMetrics(MeterRegistry registry) {
+        this(registry, Tags.empty());
+    }
+
+    /** Adds the tags to every meter. */
+    public MicrometerMetrics(MeterRegistry registry, Iterable<Tag> tags) {
+        this.registry = registry;
+        this.tags = Tags.of(tags);
+        this.retries =
+                Counter.builder("flaredb.client.retries")
+                        .description("Requests that were retried or hedged")
+                        .tags(tags)
+                        .register(registry);
+        Gauge.builder("flaredb.client.in.flight", inFlight, LongAdder::sum)
+                .description("Operations that have started and not completed")
+                .tags(tags)
+                .strongReference(true)
+                .register(registry);
+    }
+
+    @Override
+    public void operationStarted() {
+        inFlight.increment();
+    }
+
+    @Override
+    public void operationCompleted(String operation, String result, long nanos) {
+        inFlight.decrement();
+        timers.computeIfAbsent(operation, name -> new ConcurrentHashMap<>())
+                .computeIfAbsent(result, name -> register(operation, result))
+                .record(nanos, TimeUnit.NANOSECONDS);
+    }
+
+    @Override
+    public void requestRetried() {
+        retries.increment();
+    }
+
+    private Timer register(String operation, String result) {
+        return Timer.builder("flaredb.client.operations")
+                .description("Duration of client operations, including retries")
+                .tags(tags.and("operation", operation, "result", result))
+                .serviceLevelObjectives(BUCKETS)
+                .register(registry);
+    }
+}
