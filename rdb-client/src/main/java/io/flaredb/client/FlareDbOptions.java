@@ -1,6 +1,7 @@
 package io.flaredb.client;
 
 import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.proto.tls.TlsFileException;
 import io.flaredb.proto.tls.TlsFiles;
 import io.grpc.ChannelCredentials;
@@ -36,13 +37,15 @@ import org.jspecify.annotations.Nullable;
  *     default. An embedded store ignores them.
  * @param token supplies the token that authenticates the client, or null if there is none; see
  *     {@link #withToken(Supplier)}. An embedded store ignores it.
+ * @param metrics receives the measurements of the client; none are taken by default
  */
 public record FlareDbOptions(
         Duration timeout,
         int maxInFlight,
         Executor executor,
         ChannelCredentials credentials,
-        @Nullable Supplier<String> token) {
+        @Nullable Supplier<String> token,
+        ClientMetrics metrics) {
     private static final Duration MIN_TIMEOUT = Duration.ofMillis(1);
     private static final Duration MAX_TIMEOUT = Duration.ofDays(1);
     private static final int MAX_MAX_IN_FLIGHT = 1 << 20;
@@ -56,6 +59,7 @@ public record FlareDbOptions(
     public FlareDbOptions {
         Objects.requireNonNull(executor, "executor");
         Objects.requireNonNull(credentials, "credentials");
+        Objects.requireNonNull(metrics, "metrics");
         token = token == null ? null : TokenSupplier.of(token);
         if (timeout.compareTo(MIN_TIMEOUT) < 0 || timeout.compareTo(MAX_TIMEOUT) > 0) {
             throw new InvalidRequestException(
@@ -73,19 +77,24 @@ public record FlareDbOptions(
     /** Returns the default settings. */
     public static FlareDbOptions defaults() {
         return new FlareDbOptions(
-                Duration.ofSeconds(5), 1 << 16, Futures.commonPool(), PLAINTEXT, null);
+                Duration.ofSeconds(5),
+                1 << 16,
+                Futures.commonPool(),
+                PLAINTEXT,
+                null,
+                ClientMetrics.NONE);
     }
 
     public FlareDbOptions withTimeout(Duration timeout) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token);
+        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
     }
 
     public FlareDbOptions withMaxInFlight(int maxInFlight) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token);
+        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
     }
 
     public FlareDbOptions withExecutor(Executor executor) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token);
+        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
     }
 
     /**
@@ -120,7 +129,7 @@ public record FlareDbOptions(
     }
 
     public FlareDbOptions withCredentials(ChannelCredentials credentials) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token);
+        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
     }
 
     /**
@@ -148,7 +157,7 @@ public record FlareDbOptions(
      */
     public FlareDbOptions withToken(Supplier<String> token) {
         Objects.requireNonNull(token, "token");
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token);
+        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
     }
 
     /**
@@ -157,5 +166,10 @@ public record FlareDbOptions(
      */
     public FlareDbOptions withTokenFile(Path file) {
         return withToken(TokenSupplier.ofFile(file));
+    }
+
+    /** Reports metrics, for example to {@code new MicrometerMetrics(registry)}. */
+    public FlareDbOptions withMetrics(ClientMetrics metrics) {
+        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
     }
 }

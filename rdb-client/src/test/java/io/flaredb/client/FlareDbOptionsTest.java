@@ -3,6 +3,7 @@ package io.flaredb.client;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.client.metrics.ClientMetrics;
 import io.grpc.InsecureChannelCredentials;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
@@ -22,7 +23,8 @@ class FlareDbOptionsTest {
                                 65_536,
                                 ForkJoinPool.commonPool(),
                                 defaults.credentials(),
-                                null));
+                                null,
+                                ClientMetrics.NONE));
     }
 
     @Test
@@ -34,7 +36,8 @@ class FlareDbOptionsTest {
                                 65_536,
                                 ForkJoinPool.commonPool(),
                                 defaults.credentials(),
-                                null));
+                                null,
+                                ClientMetrics.NONE));
         assertThat(defaults.withMaxInFlight(3).maxInFlight()).isEqualTo(3);
         assertThat(defaults.withExecutor(Runnable::run).timeout()).isEqualTo(defaults.timeout());
     }

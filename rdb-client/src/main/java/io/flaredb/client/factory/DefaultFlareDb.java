@@ -48,6 +48,7 @@ public final class DefaultFlareDb implements FlareDb {
                         new RemoteBackend(
                                 endpoints,
                                 new ClientIdentity(options.credentials(), options.token()),
+                                options.metrics(),
                                 timer),
                 options);
     }

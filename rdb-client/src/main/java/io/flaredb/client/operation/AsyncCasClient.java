@@ -119,18 +119,20 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<CasResult> put(Bytes key, long expectedVersion, Bytes value) {
-        return runner.start(deadline -> {
-            ArgumentValidator.checkKey(key);
-            ArgumentValidator.checkValue(value);
-            return writeConditionally(
-                    KvMethod.COMPARE_AND_SWAP,
-                    key,
-                    (region, id) ->
-                            swapRequest(region, id, key, expectedVersion, value)
-                                    .setWantCurrentValue(true)
-                                    .build(),
-                    deadline);
-        });
+        return runner.start(
+                "cas_put",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    ArgumentValidator.checkValue(value);
+                    return writeConditionally(
+                            KvMethod.COMPARE_AND_SWAP,
+                            key,
+                            (region, id) ->
+                                    swapRequest(region, id, key, expectedVersion, value)
+                                            .setWantCurrentValue(true)
+                                            .build(),
+                            deadline);
+                });
     }
 
     private static CompareAndSwapRequest.Builder swapRequest(
@@ -145,53 +147,59 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<Long> put(Bytes key, Bytes value) {
-        return runner.start(deadline -> {
-            ArgumentValidator.checkKey(key);
-            ArgumentValidator.checkValue(value);
-            return kv.write(
-                    new KvWrite<>(
-                            KvMethod.CAS_PUT,
-                            List.of(key),
-                            (region, id) ->
-                                    CasPutRequest.newBuilder()
-                                            .setContext(region.context())
-                                            .setRequestId(id)
-                                            .setKey(toProto(key))
-                                            .setValue(toProto(value))
-                                            .build(),
-                            CasPutResponse::getVersion,
-                            WriteOutcomes::swapped),
-                    deadline);
-        });
+        return runner.start(
+                "cas_put",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    ArgumentValidator.checkValue(value);
+                    return kv.write(
+                            new KvWrite<>(
+                                    KvMethod.CAS_PUT,
+                                    List.of(key),
+                                    (region, id) ->
+                                            CasPutRequest.newBuilder()
+                                                    .setContext(region.context())
+                                                    .setRequestId(id)
+                                                    .setKey(toProto(key))
+                                                    .setValue(toProto(value))
+                                                    .build(),
+                                    CasPutResponse::getVersion,
+                                    WriteOutcomes::swapped),
+                            deadline);
+                });
     }
 
     @Override
     public CompletableFuture<IncrementResult> increment(Bytes key, long delta) {
-        return runner.start(deadline -> {
-            ArgumentValidator.checkKey(key);
-            return kv.write(
-                    new KvWrite<>(
-                            KvMethod.CAS_INCREMENT,
-                            List.of(key),
-                            (region, id) ->
-                                    CasIncrementRequest.newBuilder()
-                                            .setContext(region.context())
-                                            .setRequestId(id)
-                                            .setKey(toProto(key))
-                                            .setDelta(delta)
-                                            .build(),
-                            response -> KvMessageMapper.toResult(key, delta, response),
-                            WriteOutcome.Increment::new),
-                    deadline);
-        });
+        return runner.start(
+                "cas_increment",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    return kv.write(
+                            new KvWrite<>(
+                                    KvMethod.CAS_INCREMENT,
+                                    List.of(key),
+                                    (region, id) ->
+                                            CasIncrementRequest.newBuilder()
+                                                    .setContext(region.context())
+                                                    .setRequestId(id)
+                                                    .setKey(toProto(key))
+                                                    .setDelta(delta)
+                                                    .build(),
+                                    response -> KvMessageMapper.toResult(key, delta, response),
+                                    WriteOutcome.Increment::new),
+                            deadline);
+                });
     }
 
     @Override
     public CompletableFuture<Optional<VersionedValue>> get(Bytes key) {
-        return runner.start(deadline -> {
-            ArgumentValidator.checkKey(key);
-            return read(key, deadline);
-        });
+        return runner.start(
+                "cas_get",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    return read(key, deadline);
+                });
     }
 
     private CompletableFuture<Optional<VersionedValue>> read(Bytes key, Deadline deadline) {
@@ -209,21 +217,23 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<CasResult> delete(Bytes key, long expectedVersion) {
-        return runner.start(deadline -> {
-            ArgumentValidator.checkKey(key);
-            return writeConditionally(
-                    KvMethod.COMPARE_AND_DELETE,
-                    key,
-                    (region, id) ->
-                            CompareAndDeleteRequest.newBuilder()
-                                    .setContext(region.context())
-                                    .setRequestId(id)
-                                    .setKey(toProto(key))
-                                    .setExpectedVersion(expectedVersion)
-                                    .setWantCurrentValue(true)
-                                    .build(),
-                    deadline);
-        });
+        return runner.start(
+                "cas_delete",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    return writeConditionally(
+                            KvMethod.COMPARE_AND_DELETE,
+                            key,
+                            (region, id) ->
+                                    CompareAndDeleteRequest.newBuilder()
+                                            .setContext(region.context())
+                                            .setRequestId(id)
+                                            .setKey(toProto(key))
+                                            .setExpectedVersion(expectedVersion)
+                                            .setWantCurrentValue(true)
+                                            .build(),
+                            deadline);
+                });
     }
 
     /**
@@ -270,20 +280,24 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<Void> deleteRange(KeyRange range) {
-        return runner.start(deadline ->
-                new RangeDeleter(kv, KvMethod.CAS_DELETE_RANGE, deadline).delete(range));
+        return runner.start(
+                "cas_delete_range",
+                deadline ->
+                        new RangeDeleter(kv, KvMethod.CAS_DELETE_RANGE, deadline).delete(range));
     }
 
     @Override
     public CompletableFuture<CasBatchResult> batch(List<CasOperation> operations) {
-        return runner.start(deadline -> {
-            List<CasOperation> batch = List.copyOf(operations);
-            ArgumentValidator.checkCasBatch(batch);
-            List<Bytes> keys = batch.stream().map(CasOperation::key).toList();
-            return new BatchWriter(kv, deadline)
-                    .swapAll(keys, batch.stream().map(KvMessageMapper::toProto).toList())
-                    .thenApply(response -> KvMessageMapper.toResult(keys, response));
-        });
+        return runner.start(
+                "cas_batch",
+                deadline -> {
+                    List<CasOperation> batch = List.copyOf(operations);
+                    ArgumentValidator.checkCasBatch(batch);
+                    List<Bytes> keys = batch.stream().map(CasOperation::key).toList();
+                    return new BatchWriter(kv, deadline)
+                            .swapAll(keys, batch.stream().map(KvMessageMapper::toProto).toList())
+                            .thenApply(response -> KvMessageMapper.toResult(keys, response));
+                });
     }
 
     @Override
@@ -295,10 +309,12 @@ public final class AsyncCasClient implements AsyncCasKv {
     /** Starts an update whose function runs on the given executor. */
     public CompletableFuture<VersionedValue> update(
             Bytes key, Function<Optional<Bytes>, Bytes> change, Executor executor) {
-        return runner.start(deadline -> {
-            ArgumentValidator.checkKey(key);
-            return updates.run(keyAccess, executor, key, change, deadline);
-        });
+        return runner.start(
+                "cas_update",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    return updates.run(keyAccess, executor, key, change, deadline);
+                });
     }
 
     private void runFunction(Runnable task) {
@@ -313,12 +329,13 @@ public final class AsyncCasClient implements AsyncCasKv {
     @Override
     public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, int limit) {
         return runner.start(
+                "cas_scan",
                 deadline -> scanAll(range, ScanOptions.DEFAULT.withLimit(limit), deadline));
     }
 
     @Override
     public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, ScanOptions options) {
-        return runner.start(deadline -> scanAll(range, options, deadline));
+        return runner.start("cas_scan", deadline -> scanAll(range, options, deadline));
     }
 
     private CompletableFuture<List<VersionedEntry>> scanAll(
@@ -330,6 +347,7 @@ public final class AsyncCasClient implements AsyncCasKv {
     public CompletableFuture<Page<VersionedEntry>> scanPage(
             KeyRange range, ScanOptions options, int pageLimit) {
         return runner.start(
+                "cas_scan",
                 deadline -> ScanPager.firstPage(pageReader(options), range, pageLimit, deadline));
     }
 
@@ -361,23 +379,26 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<Long> count(KeyRange range) {
-        return runner.start(deadline -> ScanPager.count(kv, KvMethod.CAS_COUNT, range, deadline));
+        return runner.start(
+                "cas_count", deadline -> ScanPager.count(kv, KvMethod.CAS_COUNT, range, deadline));
     }
 
     @Override
     public CompletableFuture<Map<Bytes, VersionedValue>> batchGet(Collection<Bytes> keys) {
-        return runner.start(deadline ->
-                new BatchReader<>(
-                                kv,
-                                KvMethod.CAS_BATCH_GET,
-                                (context, part) ->
-                                        CasBatchGetRequest.newBuilder()
-                                                .setContext(context)
-                                                .addAllKeys(part)
-                                                .build(),
-                                AsyncCasClient::toChunk,
-                                deadline)
-                        .read(keys));
+        return runner.start(
+                "cas_batch_get",
+                deadline ->
+                        new BatchReader<>(
+                                        kv,
+                                        KvMethod.CAS_BATCH_GET,
+                                        (context, part) ->
+                                                CasBatchGetRequest.newBuilder()
+                                                        .setContext(context)
+                                                        .addAllKeys(part)
+                                                        .build(),
+                                        AsyncCasClient::toChunk,
+                                        deadline)
+                                .read(keys));
     }
 
     private static BatchReader.Chunk<VersionedValue> toChunk(CasBatchGetResponse response) {

@@ -39,77 +39,86 @@ public final class AsyncRawClient implements AsyncRawKv {
 
     @Override
     public CompletableFuture<Void> put(Bytes key, Bytes value) {
-        return runner.start(deadline -> {
-            ArgumentValidator.checkKey(key);
-            ArgumentValidator.checkValue(value);
-            return kv.write(
-                    KvWrite.withoutResult(
-                            KvMethod.RAW_PUT,
-                            List.of(key),
-                            (region, id) ->
-                                    RawPutRequest.newBuilder()
-                                            .setContext(region.context())
-                                            .setRequestId(id)
-                                            .setKey(toProto(key))
-                                            .setValue(toProto(value))
-                                            .build()),
-                    deadline);
-        });
+        return runner.start(
+                "raw_put",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    ArgumentValidator.checkValue(value);
+                    return kv.write(
+                            KvWrite.withoutResult(
+                                    KvMethod.RAW_PUT,
+                                    List.of(key),
+                                    (region, id) ->
+                                            RawPutRequest.newBuilder()
+                                                    .setContext(region.context())
+                                                    .setRequestId(id)
+                                                    .setKey(toProto(key))
+                                                    .setValue(toProto(value))
+                                                    .build()),
+                            deadline);
+                });
     }
 
     @Override
     public CompletableFuture<Optional<Bytes>> get(Bytes key) {
-        return runner.start(deadline -> {
-            ArgumentValidator.checkKey(key);
-            return kv.read(
-                    KvMethod.RAW_GET,
-                    key,
-                    region ->
-                            RawGetRequest.newBuilder()
-                                    .setContext(region.context())
-                                    .setKey(toProto(key))
-                                    .build(),
-                    (region, response) ->
-                            response.hasValue()
-                                    ? Optional.of(toBytes(response.getValue()))
-                                    : Optional.empty(),
-                    deadline);
-        });
+        return runner.start(
+                "raw_get",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    return kv.read(
+                            KvMethod.RAW_GET,
+                            key,
+                            region ->
+                                    RawGetRequest.newBuilder()
+                                            .setContext(region.context())
+                                            .setKey(toProto(key))
+                                            .build(),
+                            (region, response) ->
+                                    response.hasValue()
+                                            ? Optional.of(toBytes(response.getValue()))
+                                            : Optional.empty(),
+                            deadline);
+                });
     }
 
     @Override
     public CompletableFuture<Void> delete(Bytes key) {
-        return runner.start(deadline -> {
-            ArgumentValidator.checkKey(key);
-            return kv.write(
-                    KvWrite.withoutResult(
-                            KvMethod.RAW_DELETE,
-                            List.of(key),
-                            (region, id) ->
-                                    RawDeleteRequest.newBuilder()
-                                            .setContext(region.context())
-                                            .setRequestId(id)
-                                            .setKey(toProto(key))
-                                            .build()),
-                    deadline);
-        });
+        return runner.start(
+                "raw_delete",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    return kv.write(
+                            KvWrite.withoutResult(
+                                    KvMethod.RAW_DELETE,
+                                    List.of(key),
+                                    (region, id) ->
+                                            RawDeleteRequest.newBuilder()
+                                                    .setContext(region.context())
+                                                    .setRequestId(id)
+                                                    .setKey(toProto(key))
+                                                    .build()),
+                            deadline);
+                });
     }
 
     @Override
     public CompletableFuture<Void> deleteRange(KeyRange range) {
-        return runner.start(deadline ->
-                new RangeDeleter(kv, KvMethod.RAW_DELETE_RANGE, deadline).delete(range));
+        return runner.start(
+                "raw_delete_range",
+                deadline ->
+                        new RangeDeleter(kv, KvMethod.RAW_DELETE_RANGE, deadline).delete(range));
     }
 
     @Override
     public CompletableFuture<List<KeyValue>> scan(KeyRange range, int limit) {
         return runner.start(
+                "raw_scan",
                 deadline -> scanAll(range, ScanOptions.DEFAULT.withLimit(limit), deadline));
     }
 
     @Override
     public CompletableFuture<List<KeyValue>> scan(KeyRange range, ScanOptions options) {
-        return runner.start(deadline -> scanAll(range, options, deadline));
+        return runner.start("raw_scan", deadline -> scanAll(range, options, deadline));
     }
 
     private CompletableFuture<List<KeyValue>> scanAll(
@@ -121,6 +130,7 @@ public final class AsyncRawClient implements AsyncRawKv {
     public CompletableFuture<Page<KeyValue>> scanPage(
             KeyRange range, ScanOptions options, int pageLimit) {
         return runner.start(
+                "raw_scan",
                 deadline -> ScanPager.firstPage(pageReader(options), range, pageLimit, deadline));
     }
 
@@ -152,23 +162,26 @@ public final class AsyncRawClient implements AsyncRawKv {
 
     @Override
     public CompletableFuture<Long> count(KeyRange range) {
-        return runner.start(deadline -> ScanPager.count(kv, KvMethod.RAW_COUNT, range, deadline));
+        return runner.start(
+                "raw_count", deadline -> ScanPager.count(kv, KvMethod.RAW_COUNT, range, deadline));
     }
 
     @Override
     public CompletableFuture<Map<Bytes, Bytes>> batchGet(Collection<Bytes> keys) {
-        return runner.start(deadline ->
-                new BatchReader<>(
-                                kv,
-                                KvMethod.RAW_BATCH_GET,
-                                (context, part) ->
-                                        RawBatchGetRequest.newBuilder()
-                                                .setContext(context)
-                                                .addAllKeys(part)
-                                                .build(),
-                                AsyncRawClient::toChunk,
-                                deadline)
-                        .read(keys));
+        return runner.start(
+                "raw_batch_get",
+                deadline ->
+                        new BatchReader<>(
+                                        kv,
+                                        KvMethod.RAW_BATCH_GET,
+                                        (context, part) ->
+                                                RawBatchGetRequest.newBuilder()
+                                                        .setContext(context)
+                                                        .addAllKeys(part)
+                                                        .build(),
+                                        AsyncRawClient::toChunk,
+                                        deadline)
+                                .read(keys));
     }
 
     private static BatchReader.Chunk<Bytes> toChunk(RawBatchGetResponse response) {
@@ -181,17 +194,19 @@ public final class AsyncRawClient implements AsyncRawKv {
 
     @Override
     public CompletableFuture<Void> batchPut(Map<Bytes, Bytes> entries) {
-        return runner.start(deadline -> {
-            List<KeyValue> batch = new ArrayList<>(entries.size());
-            long sizeBytes = 0;
-            for (Map.Entry<Bytes, Bytes> entry : entries.entrySet()) {
-                ArgumentValidator.checkKey(entry.getKey());
-                ArgumentValidator.checkValue(entry.getValue());
-                sizeBytes += entry.getKey().size() + entry.getValue().size();
-                batch.add(new KeyValue(entry.getKey(), entry.getValue()));
-            }
-            ArgumentValidator.checkBatch(batch.size(), sizeBytes);
-            return new BatchWriter(kv, deadline).putAll(batch);
-        });
+        return runner.start(
+                "raw_batch_put",
+                deadline -> {
+                    List<KeyValue> batch = new ArrayList<>(entries.size());
+                    long sizeBytes = 0;
+                    for (Map.Entry<Bytes, Bytes> entry : entries.entrySet()) {
+                        ArgumentValidator.checkKey(entry.getKey());
+                        ArgumentValidator.checkValue(entry.getValue());
+                        sizeBytes += entry.getKey().size() + entry.getValue().size();
+                        batch.add(new KeyValue(entry.getKey(), entry.getValue()));
+                    }
+                    ArgumentValidator.checkBatch(batch.size(), sizeBytes);
+                    return new BatchWriter(kv, deadline).putAll(batch);
+                });
     }
 }

@@ -17,14 +17,17 @@ public final class AsyncTsoClient implements AsyncTso {
 
     @Override
     public CompletableFuture<Long> next() {
-        return runner.start(deadline -> backend.timestamps(1, deadline), TimestampRange::first);
+        return runner.start(
+                "tso_next", deadline -> backend.timestamps(1, deadline), TimestampRange::first);
     }
 
     @Override
     public CompletableFuture<TimestampRange> next(int count) {
-        return runner.start(deadline -> {
-            ArgumentValidator.checkTimestampCount(count);
-            return backend.timestamps(count, deadline);
-        });
+        return runner.start(
+                "tso_next",
+                deadline -> {
+                    ArgumentValidator.checkTimestampCount(count);
+                    return backend.timestamps(count, deadline);
+                });
     }
 }

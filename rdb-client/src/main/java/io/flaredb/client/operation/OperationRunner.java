@@ -1,11 +1,19 @@
 package io.flaredb.client.operation;
 
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.CasBatchResult;
+import io.flaredb.client.CasResult;
+import io.flaredb.client.CorruptionException;
+import io.flaredb.client.FlareDbException;
 import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.retry.Deadline;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
@@ -17,6 +25,21 @@ import org.jspecify.annotations.Nullable;
  * futures on the appropriate thread. Thread-safe.
  */
 public final class OperationRunner {
+    private static final Map<Class<?>, String> FAILURE_NAMES =
+            Map.of(
+                    InvalidRequestException.class,
+                    "invalid_request",
+                    RequestRejectedException.class,
+                    "rejected",
+                    AccessDeniedException.class,
+                    "access_denied",
+                    UnavailableException.class,
+                    "unavailable",
+                    OutcomeUnknownException.class,
+                    "outcome_unknown",
+                    CorruptionException.class,
+                    "corruption");
+
     private final FlareDbOptions options;
     private final Lifecycle lifecycle;
     private final @Nullable Executor
@@ -57,50 +80,69 @@ public final class OperationRunner {
         }
     }
 
-    /**
-     * Starts an operation. Throws only {@link Error}s; the future never fails with a {@code
-     * CompletionException}.
-     */
+    /** Starts an administrative operation. These share one name in the metrics. */
     <T extends @Nullable Object> CompletableFuture<T> start(
             Function<Deadline, CompletableFuture<T>> operation) {
-        return start(operation, value -> value);
+        return start("admin", operation);
     }
 
     /**
-     * Like {@link #start(Function)}, but maps the result without the extra future that {@code
-     * thenApply} would allocate.
+     * Starts an operation. Throws only {@link Error}s; the future never fails with a {@code
+     * CompletionException}.
+     *
+     * @param name the operation's name in the metrics
+     */
+    <T extends @Nullable Object> CompletableFuture<T> start(
+            String name, Function<Deadline, CompletableFuture<T>> operation) {
+        return start(name, operation, value -> value);
+    }
+
+    /**
+     * Like {@link #start(String, Function)}, but maps the result without the extra future that
+     * {@code thenApply} would allocate.
      *
      * @param mapper must not throw
      */
     <A extends @Nullable Object, T extends @Nullable Object> CompletableFuture<T> start(
-            Function<Deadline, CompletableFuture<A>> operation, Function<A, T> mapper) {
+            String name,
+            Function<Deadline, CompletableFuture<A>> operation,
+            Function<A, T> mapper) {
         if (lifecycle.closed) {
-            return CompletableFuture.failedFuture(
-                    new RequestRejectedException("this client is closed"));
+            return rejected(name, new RequestRejectedException("this client is closed"));
         }
         if (!lifecycle.permits.tryAcquire()) {
-            return CompletableFuture.failedFuture(
+            return rejected(
+                    name,
                     new UnavailableException(
                             options.maxInFlight()
                                     + " operations are in flight, which is the"
                                     + " max-in-flight limit; retry after some have"
                                     + " completed"));
         }
+        Deadline deadline = Deadline.after(options.timeout());
         CompletableFuture<A> running;
         try {
-            running = operation.apply(Deadline.after(options.timeout()));
+            running = operation.apply(deadline);
         } catch (RuntimeException e) { // for example, an invalid request
             running = CompletableFuture.failedFuture(e);
         } catch (Error e) {
             lifecycle.permits.release();
             throw e;
         }
+        options.metrics().operationStarted();
         CompletableFuture<T> result = new CompletableFuture<>();
         // An immediate rejection needs no dispatch. A result does, even from an embedded store,
         // because a dependent stage may block or recursively start further operations.
         boolean sameThread = completionExecutor == null || running.isCompletedExceptionally();
         running.whenComplete((value, error) -> {
             lifecycle.permits.release();
+            if (options.metrics() != ClientMetrics.NONE) {
+                options.metrics()
+                        .operationCompleted(
+                                name,
+                                resultName(value, error),
+                                deadline.timeoutNanos() - deadline.remainingNanos());
+            }
             Runnable completion = () -> complete(result, value, mapper, error, options.executor());
             if (sameThread) {
                 completion.run();
@@ -109,6 +151,22 @@ public final class OperationRunner {
             }
         });
         return result;
+    }
+
+    private <T extends @Nullable Object> CompletableFuture<T> rejected(
+            String name, FlareDbException failure) {
+        options.metrics().operationStarted();
+        options.metrics().operationCompleted(name, resultName(null, failure), 0);
+        return CompletableFuture.failedFuture(failure);
+    }
+
+    private static String resultName(@Nullable Object value, @Nullable Throwable error) {
+        if (error != null) {
+            return FAILURE_NAMES.getOrDefault(Futures.unwrap(error).getClass(), "error");
+        }
+        return value instanceof CasResult.Conflict || value instanceof CasBatchResult.Conflict
+                ? "conflict"
+                : "ok";
     }
 
     private static <A extends @Nullable Object, T extends @Nullable Object> void complete(

@@ -9,6 +9,7 @@ import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.pd.PdMemberAdmin;
 import io.flaredb.client.pd.PlacementClient;
 import io.flaredb.client.pd.RecoveryClient;
@@ -59,12 +60,13 @@ public final class RemoteBackend implements Backend {
      * @param timer must remain open until this backend is closed
      * @throws InvalidRequestException if an address is malformed
      */
-    public RemoteBackend(String endpoints, ClientIdentity identity, Timer timer) {
+    public RemoteBackend(
+            String endpoints, ClientIdentity identity, ClientMetrics metrics, Timer timer) {
         // Parse before creating anything that must be closed.
         List<HostAndPort> addresses = Addresses.parseList(endpoints);
         this.channels = new ChannelPool(identity);
         this.pdChannels = new ChannelPool(channels);
-        this.retry = new RetryLoop(timer);
+        this.retry = new RetryLoop(timer, metrics);
         this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
         StoreHealth health = new StoreHealth();
         RegionLocator locator = new RegionLocator(placement, health);

@@ -3,6 +3,7 @@ package io.flaredb.client.retry;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.metrics.ClientMetrics;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -31,10 +32,17 @@ public final class RetryLoop implements AutoCloseable {
     private static final int MIN_ATTEMPT_DIVISOR = 10;
 
     private final Timer timer;
+    private final ClientMetrics metrics;
     private volatile boolean closed;
 
     public RetryLoop(Timer timer) {
+        this(timer, ClientMetrics.NONE);
+    }
+
+    /** Creates a loop that reports its retries. */
+    public RetryLoop(Timer timer, ClientMetrics metrics) {
         this.timer = timer;
+        this.metrics = metrics;
     }
 
     /** Returns the backoff for retrying an unavailable server. */
@@ -152,6 +160,7 @@ public final class RetryLoop implements AutoCloseable {
             if (closed) {
                 fail(clientClosed());
             } else if (hasTimeAfter(0)) {
+                metrics.requestRetried();
                 startAttempt();
             } else {
                 giveUp(reason);
@@ -234,6 +243,7 @@ public final class RetryLoop implements AutoCloseable {
                     && immediateRetries < MAX_IMMEDIATE_RETRIES
                     && hasTimeAfter(0)) {
                 immediateRetries++;
+                metrics.requestRetried();
                 previousFailure = failed;
                 startAttempt();
                 return;

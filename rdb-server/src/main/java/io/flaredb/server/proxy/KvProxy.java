@@ -10,6 +10,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.remote.RemoteBackend;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.session.SessionExpiredException;
@@ -95,6 +96,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                                 .map(HostAndPort::toString)
                                 .collect(Collectors.joining(",")),
                         new ClientIdentity(credentials, null),
+                        ClientMetrics.NONE,
                         timer);
         this.budget = new RequestMemoryBudget(maxInFlightBytes);
         this.maxResponseBytes = maxResponseBytes;
