@@ -4,7 +4,7 @@
 # then checked for consistency. This is the long version of TortureIT; see docs/development/torture.md.
 #
 #   scripts/torture.sh [--seed N] [--minutes M] [--faults all|NAME,NAME,..] [--servers N]
-#                      [--regions N] [--clients N] [--rate N] [--read-mode MODE] [--report DIR]
+#                      [--regions N] [--clients N] [--rate N] [--read-mode MODE] [--tls] [--report DIR]
 #
 #   --seed N         random seed; pass the seed printed by an earlier run to repeat its faults
 #                    and operations
@@ -16,6 +16,7 @@
 #                    (default 4)
 #   --rate N         maximum total operations per second: 10 to 20000 (default 400)
 #   --read-mode MODE     the servers' read mode: read-index or lease (default: derived from the seed)
+#   --tls            use TLS, certificates and tokens; the fault rotate needs this option
 #   --report DIR     directory for report.md, availability.png and logs (default torture-SEED)
 #
 # Prints each fault and a final summary line. Several runs can execute concurrently.
@@ -28,8 +29,8 @@
 #   4  no violation was found, but the check of some keys was inconclusive
 set -euo pipefail
 
-known_faults="kill pause power partition clock disk-full io-error flip transfer membership snapshot compact pd lose decommission"
-seed=$(($(date +%s%N) / 1000)) minutes=6 faults=all servers=3 regions=4 clients=4 rate=400 reads= report=
+known_faults="kill pause power partition clock disk-full io-error flip transfer membership snapshot compact pd lose decommission rotate"
+seed=$(($(date +%s%N) / 1000)) minutes=6 faults=all servers=3 regions=4 clients=4 rate=400 reads= tls= report=
 
 usage() {
     sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0" | sed "s/FAULTS$/$known_faults/"
@@ -66,6 +67,10 @@ while [ $# -gt 0 ]; do
             reads=$2
             shift 2
             ;;
+        --tls)
+            tls=1
+            shift
+            ;;
         --report)
             [[ -n ${2-} && $2 != -* ]] || usage_error "--report requires a directory"
             [[ -d $2 || ! -e $2 ]] || usage_error "--report requires a directory, but $2 is a file"
@@ -98,7 +103,7 @@ run=("$java_home/bin/java"
     -cp "rdb-it/target/test-classes:$(cat $classpath)" io.flaredb.it.torture.Torture
     --seed "$seed" --minutes "$minutes" --faults "$faults" --servers "$servers"
     --regions "$regions" --clients "$clients" --rate "$rate" --report "$report"
-    ${reads:+--read-mode "$reads"})
+    ${reads:+--read-mode "$reads"} ${tls:+--tls})
 # Use private PID, mount and network namespaces, so that a killed run leaves nothing behind.
 network_setup=()
 isolate=(unshare --mount --pid --fork --kill-child --mount-proc)

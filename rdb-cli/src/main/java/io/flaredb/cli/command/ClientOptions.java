@@ -64,8 +64,15 @@ public final class ClientOptions {
     @Mixin
     private TlsOptions tls;
 
+    @SuppressWarnings("UnusedVariable") // read by picocli
+    @Mixin
+    private TokenOption token;
+
+    private @Nullable FlareDbOptions authenticated; // cached, because a token may come from a pipe
+
     /**
-     * Returns the client's default settings with the credentials of this command.
+     * Returns the client's default settings with the TLS files of this command, and without its
+     * token.
      *
      * @throws ParameterException if the options are incomplete
      */
@@ -75,7 +82,11 @@ public final class ClientOptions {
 
     /** Creates a client that connects lazily: the first request reports an unreachable cluster. */
     public FlareDb connect(String endpoints, Duration timeout, Executor executor) {
-        return FlareDb.connect(endpoints, connection().withTimeout(timeout).withExecutor(executor));
+        if (authenticated == null) {
+            authenticated = TokenOption.apply(mixee, connection());
+        }
+        return FlareDb.connect(
+                endpoints, authenticated.withTimeout(timeout).withExecutor(executor));
     }
 
     /** Returns the value of {@code --timeout}, or the default if it is not given. */

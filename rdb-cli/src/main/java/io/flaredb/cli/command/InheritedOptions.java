@@ -23,13 +23,24 @@ final class InheritedOptions {
     static <M, T> @Nullable T find(
             CommandSpec command, Class<M> mixin, Function<M, @Nullable T> option) {
         for (CommandSpec level = command; level != null; level = level.parent()) {
-            for (CommandSpec mixedIn : level.mixins().values()) {
-                if (mixin.isInstance(mixedIn.userObject())) {
-                    T value = option.apply(mixin.cast(mixedIn.userObject()));
-                    if (value != null) {
-                        return value;
-                    }
-                }
+            T value = findIn(level, mixin, option);
+            if (value != null) {
+                return value;
+            }
+        }
+        return null;
+    }
+
+    /** Searches the mixins of a command, and their mixins. */
+    private static <M, T> @Nullable T findIn(
+            CommandSpec spec, Class<M> mixin, Function<M, @Nullable T> option) {
+        for (CommandSpec mixedIn : spec.mixins().values()) {
+            T value =
+                    mixin.isInstance(mixedIn.userObject())
+                            ? option.apply(mixin.cast(mixedIn.userObject()))
+                            : findIn(mixedIn, mixin, option);
+            if (value != null) {
+                return value;
             }
         }
         return null;

@@ -67,15 +67,23 @@ public final class TlsOptions {
      * value, or the environment. Returns null if there is none.
      */
     public static @Nullable Path find(CommandSpec command, String name) {
+        Path given = findOnCommandLine(command, name);
+        if (given != null) {
+            return given;
+        }
+        String variable = "FLAREDB" + name.substring(1).replace('-', '_').toUpperCase(Locale.ROOT);
+        String value = CliEnvironment.of(command).variables().getOrDefault(variable, "");
+        return value.isEmpty() ? null : Path.of(value);
+    }
+
+    static @Nullable Path findOnCommandLine(CommandSpec command, String name) {
         for (CommandSpec level = command; level != null; level = level.parent()) {
             OptionSpec option = level.findOption(name);
             if (option != null && option.getValue() instanceof Path path) {
                 return path;
             }
         }
-        String variable = "FLAREDB" + name.substring(1).replace('-', '_').toUpperCase(Locale.ROOT);
-        String value = CliEnvironment.of(command).variables().getOrDefault(variable, "");
-        return value.isEmpty() ? null : Path.of(value);
+        return null;
     }
 
     /** Returns the error for a purpose that needs all three options, of which one is missing. */

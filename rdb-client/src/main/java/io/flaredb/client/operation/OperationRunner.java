@@ -25,6 +25,8 @@ import org.jspecify.annotations.Nullable;
  * futures on the appropriate thread. Thread-safe.
  */
 public final class OperationRunner {
+    private static final String ADMIN = "admin";
+
     private static final Map<Class<?>, String> FAILURE_NAMES =
             Map.of(
                     InvalidRequestException.class,
@@ -83,7 +85,13 @@ public final class OperationRunner {
     /** Starts an administrative operation. These share one name in the metrics. */
     <T extends @Nullable Object> CompletableFuture<T> start(
             Function<Deadline, CompletableFuture<T>> operation) {
-        return start("admin", operation);
+        return start(ADMIN, operation);
+    }
+
+    /** Like {@link #start(Function)}, but maps the result. */
+    <A extends @Nullable Object, T extends @Nullable Object> CompletableFuture<T> start(
+            Function<Deadline, CompletableFuture<A>> operation, Function<A, T> mapper) {
+        return start(ADMIN, operation, mapper);
     }
 
     /**
@@ -119,10 +127,11 @@ public final class OperationRunner {
                                     + " max-in-flight limit; retry after some have"
                                     + " completed"));
         }
-        Deadline deadline = Deadline.after(options.timeout());
+        boolean measured = options.metrics() != ClientMetrics.NONE;
+        long startNanos = measured ? System.nanoTime() : 0;
         CompletableFuture<A> running;
         try {
-            running = operation.apply(deadline);
+            running = operation.apply(Deadline.after(options.timeout()));
         } catch (RuntimeException e) { // for example, an invalid request
             running = CompletableFuture.failedFuture(e);
         } catch (Error e) {
@@ -136,12 +145,10 @@ public final class OperationRunner {
         boolean sameThread = completionExecutor == null || running.isCompletedExceptionally();
         running.whenComplete((value, error) -> {
             lifecycle.permits.release();
-            if (options.metrics() != ClientMetrics.NONE) {
+            if (measured) {
                 options.metrics()
                         .operationCompleted(
-                                name,
-                                resultName(value, error),
-                                deadline.timeoutNanos() - deadline.remainingNanos());
+                                name, resultName(value, error), System.nanoTime() - startNanos);
             }
             Runnable completion = () -> complete(result, value, mapper, error, options.executor());
             if (sameThread) {

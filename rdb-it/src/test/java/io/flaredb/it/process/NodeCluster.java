@@ -10,6 +10,7 @@ import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.OneShotCall;
+import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -144,10 +145,16 @@ public final class NodeCluster implements AutoCloseable {
 
     /** Returns a node's response to GetClusterInfo, or empty if it does not respond in time. */
     public static Optional<GetClusterInfoResponse> clusterInfo(Node node) {
+        return clusterInfo(node, InsecureChannelCredentials.create());
+    }
+
+    /** Like {@link #clusterInfo(Node)}, for a node that requires credentials. */
+    public static Optional<GetClusterInfoResponse> clusterInfo(
+            Node node, ChannelCredentials credentials) {
         return Optional.ofNullable(
                 OneShotCall.start(
                                 HostAndPort.parse(node.spec().address()),
-                                InsecureChannelCredentials.create(),
+                                credentials,
                                 PlacementDriverGrpc.getGetClusterInfoMethod(),
                                 GetClusterInfoRequest.getDefaultInstance(),
                                 Duration.ofSeconds(2))

@@ -70,6 +70,7 @@ class TortureIT {
     private static String faults() {
         return Boolean.getBoolean("flaredb.it.strict")
                 ? Stream.of(FaultType.values())
+                        .filter(fault -> fault != FaultType.ROTATE) // this run has no TLS
                         .map(FaultType::option)
                         .collect(Collectors.joining(","))
                 : "all";

@@ -3,6 +3,7 @@ package io.flaredb.it.torture;
 import io.flaredb.it.torture.nemesis.FaultType;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -19,6 +20,7 @@ import java.util.SplittableRandom;
  * @param clients 1 to 16, each with its own connections
  * @param rate maximum operations per second of all clients together
  * @param readMode the servers' read mode
+ * @param tls whether all connections use TLS, and all clients authenticate
  * @param report directory for the report; created if it does not exist
  */
 public record TortureOptions(
@@ -30,6 +32,7 @@ public record TortureOptions(
         int clients,
         int rate,
         String readMode,
+        boolean tls,
         Path report) {
     /** The history stays in a 1 GiB heap, at about 300 bytes per call. */
     private static final long MAX_OPERATIONS = 2_500_000;
@@ -46,6 +49,9 @@ public record TortureOptions(
             throw new IllegalArgumentException(
                     "read mode is %s; it must be one of %s".formatted(readMode, READS));
         }
+        if (faults.contains(FaultType.ROTATE) && !tls) {
+            throw new IllegalArgumentException("rotate needs --tls");
+        }
         faults = Set.copyOf(faults);
     }
 
@@ -57,11 +63,13 @@ public record TortureOptions(
     }
 
     /**
-     * Parses {@code --name value} pairs.
+     * Parses {@code --name value} pairs and {@code --tls}.
      *
      * @throws IllegalArgumentException if an option is unknown or invalid
      */
-    static TortureOptions parse(List<String> arguments) {
+    static TortureOptions parse(List<String> commandLine) {
+        List<String> arguments = new ArrayList<>(commandLine);
+        boolean tls = arguments.removeIf("--tls"::equals);
         Map<String, String> values = new HashMap<>();
         for (int i = 0; i < arguments.size(); i += 2) {
             if (!arguments.get(i).startsWith("--") || i + 1 == arguments.size()) {
@@ -71,11 +79,16 @@ public record TortureOptions(
             values.put(arguments.get(i).substring(2), arguments.get(i + 1));
         }
         long seed = number(values, "seed", Long.toString(System.nanoTime()));
+        String faultNames = values.getOrDefault("faults", "all");
+        Set<FaultType> faults = FaultType.parse(faultNames);
+        if (faultNames.equals("all") && !tls) {
+            faults.remove(FaultType.ROTATE);
+        }
         TortureOptions options =
                 new TortureOptions(
                         seed,
                         Duration.ofMinutes(intValue(values, "minutes", "6")),
-                        FaultType.parse(values.getOrDefault("faults", "all")),
+                        faults,
                         intValue(values, "servers", "3"),
                         intValue(values, "regions", "4"),
                         intValue(values, "clients", "4"),
@@ -83,6 +96,7 @@ public record TortureOptions(
                         values.getOrDefault(
                                 "read-mode",
                                 READS.get(new SplittableRandom(seed).nextInt(READS.size()))),
+                        tls,
                         Path.of(values.getOrDefault("report", "torture-report")).toAbsolutePath());
         values.keySet()
                 .removeAll(

@@ -3,6 +3,7 @@ package io.flaredb.it.torture;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.it.torture.nemesis.FaultType;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.IntStream;
@@ -29,6 +30,13 @@ class TortureOptionsTest {
         assertRejected("between 1 and 2", "--rate", "20000", "--minutes", "3");
         assertRejected("minutes", "--minutes", "200000000000000000");
         assertRejected("servers", "--servers", "4294967299"); // would be 3 if truncated to an int
+    }
+
+    @Test
+    void rotatesCredentialsOnlyWithTls() {
+        assertThat(parse("--faults", "all").faults()).doesNotContain(FaultType.ROTATE);
+        assertThat(parse("--tls", "--faults", "all").faults()).contains(FaultType.ROTATE);
+        assertRejected("rotate needs --tls", "--faults", "kill,rotate");
     }
 
     private static String reads(long seed) {

@@ -3,6 +3,7 @@ package io.flaredb.it.torture.cluster;
 import io.flaredb.it.process.NodeCluster;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMember;
+import io.grpc.ChannelCredentials;
 import java.util.List;
 import java.util.Optional;
 
@@ -10,8 +11,10 @@ import java.util.Optional;
 public final class PdGroup {
     private final List<Machine> machines;
     private final int size;
+    private final ChannelCredentials credentials;
 
-    PdGroup(List<Machine> machines, int size) {
+    PdGroup(List<Machine> machines, int size, ChannelCredentials credentials) {
+        this.credentials = credentials;
         this.machines = machines;
         this.size = size;
     }
@@ -32,13 +35,15 @@ public final class PdGroup {
         return info.hasResponder() && info.getResponder().getId() == info.getLeaderId();
     }
 
-    private static Optional<GetClusterInfoResponse> info(Machine machine) {
-        return machine.isRunning() ? NodeCluster.clusterInfo(machine.node()) : Optional.empty();
+    private Optional<GetClusterInfoResponse> info(Machine machine) {
+        return machine.isRunning()
+                ? NodeCluster.clusterInfo(machine.node(), credentials)
+                : Optional.empty();
     }
 
     /** Returns the members according to the leader, or an empty list if there is no leader. */
     public List<PdMember> members() {
-        return leader().flatMap(PdGroup::info)
+        return leader().flatMap(this::info)
                 .map(GetClusterInfoResponse::getMembersList)
                 .orElse(List.of());
     }

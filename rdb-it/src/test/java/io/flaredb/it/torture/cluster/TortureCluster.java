@@ -15,10 +15,12 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The cluster under test: node processes and their clients. There is one node more than a region
@@ -40,6 +42,7 @@ public final class TortureCluster implements AutoCloseable {
     private final List<Machine> servers = new ArrayList<>();
     private final List<FlareDb> clients = new ArrayList<>();
     private final String endpoints;
+    private final @Nullable TortureCredentials credentials; // null without TLS
     private final FlareDb operator;
     private final ReplicaPlacement placement;
     private final PdGroup pd;
@@ -56,6 +59,7 @@ public final class TortureCluster implements AutoCloseable {
                 IntStream.range(0, replicas)
                         .mapToObj(factory::address)
                         .collect(Collectors.joining(","));
+        credentials = options.tls() ? new TortureCredentials(directory.resolve("certs")) : null;
         List<String> arguments = new ArrayList<>(List.of("node", "--join", endpoints));
         arguments.add("--replace"); // a wiped node returns at its former address
         arguments.add("--max-store-down-time=" + MAX_STORE_DOWN_TIME);
@@ -68,11 +72,19 @@ public final class TortureCluster implements AutoCloseable {
         for (int i = 0; i <= replicas; i++) {
             List<String> own = new ArrayList<>(arguments);
             own.add("--row-cache-size=" + ROW_CACHE_SIZES.get(i % ROW_CACHE_SIZES.size()));
+            if (credentials != null) {
+                own.addAll(credentials.nodeFlags(factory.address(i)));
+            }
             servers.add(factory.node(i, own));
         }
-        operator = client(Duration.ofSeconds(5));
+        FlareDbOptions root =
+                credentials == null
+                        ? FlareDbOptions.defaults()
+                        : FlareDbOptions.defaults()
+                                .withCredentials(credentials.root().channelCredentials());
+        operator = connect(root.withTimeout(Duration.ofSeconds(5)));
         placement = new ReplicaPlacement(operator, servers);
-        pd = new PdGroup(servers, replicas == 5 ? 5 : 3);
+        pd = new PdGroup(servers, replicas == 5 ? 5 : 3, root.credentials());
     }
 
     /** Creates the cluster, adds the last node to it, and waits until all nodes are ready. */
@@ -89,6 +101,9 @@ public final class TortureCluster implements AutoCloseable {
         if (regions > 1) {
             init.add("--initial-regions=" + String.join(",", KeyPool.splits(regions)));
         }
+        if (credentials != null) {
+            init.addAll(credentials.root().flags());
+        }
         ProcessResult result = new Cli(endpoints).run(init.toArray(String[]::new));
         if (result.exitCode() != 0) {
             throw new IllegalStateException("init failed: " + result);
@@ -100,6 +115,19 @@ public final class TortureCluster implements AutoCloseable {
                 throw new IllegalStateException(machine + " did not start: " + ended.get());
             }
         }
+        if (credentials != null) {
+            FlareDbOptions root =
+                    FlareDbOptions.defaults()
+                            .withCredentials(credentials.root().channelCredentials());
+            try (FlareDb db = FlareDb.connect(endpoints, root.withTimeout(Duration.ofMinutes(1)))) {
+                credentials.createUser(db.auth());
+            }
+        }
+    }
+
+    /** Returns the certificates and tokens, which exist only in a run with TLS. */
+    public TortureCredentials credentials() {
+        return Objects.requireNonNull(credentials, "this run has no TLS");
     }
 
     public PdGroup pd() {
@@ -157,7 +185,13 @@ public final class TortureCluster implements AutoCloseable {
 
     /** Creates a client that is closed with the cluster. */
     public FlareDb client(Duration timeout) {
-        FlareDb client = FlareDb.connect(endpoints, FlareDbOptions.defaults().withTimeout(timeout));
+        FlareDbOptions options =
+                credentials == null ? FlareDbOptions.defaults() : credentials.nextClient();
+        return connect(options.withTimeout(timeout));
+    }
+
+    private FlareDb connect(FlareDbOptions options) {
+        FlareDb client = FlareDb.connect(endpoints, options);
         clients.add(client);
         return client;
     }

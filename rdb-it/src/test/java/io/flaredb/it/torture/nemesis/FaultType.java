@@ -40,7 +40,9 @@ public enum FaultType {
     /** Destroys a node, which the cluster must then replace by itself. */
     LOSE,
     /** Decommissions a node. */
-    DECOMMISSION;
+    DECOMMISSION,
+    /** Replaces the CA, all certificates and the token. Needs {@code --tls}. */
+    ROTATE;
 
     /** Creates a fault of this type. */
     public Fault create() {
@@ -60,6 +62,7 @@ public enum FaultType {
             case PD -> new PdFault();
             case LOSE -> new NodeLossFault();
             case DECOMMISSION -> new DecommissionFault();
+            case ROTATE -> new RotateFault();
         };
     }
 
@@ -75,7 +78,8 @@ public enum FaultType {
                     COMPACT,
                     PD,
                     LOSE,
-                    DECOMMISSION ->
+                    DECOMMISSION,
+                    ROTATE ->
                     Optional.empty();
             case PARTITION -> VirtualNetwork.missingPrerequisite();
             case CLOCK -> FakeClock.missingPrerequisite();
