@@ -6,7 +6,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.OutcomeUnknownException;
-import io.flaredb.client.UnavailableException;
 import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.ScriptedStore;
 import io.flaredb.client.scripted.SingleStoreFixture;
@@ -82,10 +81,22 @@ class AccessDeniedTest extends SingleStoreFixture {
     }
 
     @Test
+    void reportsUnknownOutcomeWhenTheRetryOfASentWriteIsDenied() {
+        store.then(new ScriptedStore.Step.ApplyAndFail(Status.UNAVAILABLE));
+        store.fromNowOn(new ScriptedStore.Step.Fail(Status.UNAUTHENTICATED));
+
+        assertThatThrownBy(() -> db.raw().async().put(KEY, VALUE).join())
+                .cause()
+                .isInstanceOf(OutcomeUnknownException.class)
+                .hasCauseInstanceOf(AccessDeniedException.class);
+    }
+
+    @Test
     void doesNotFallBackToPlaintextWithTlsCredentials() {
         try (FlareDb tls = connect(SHORT_TIMEOUT.withCredentials(TlsChannelCredentials.create()))) {
             assertThatThrownBy(() -> tls.raw().put(KEY, VALUE))
-                    .isInstanceOf(UnavailableException.class);
+                    .isInstanceOf(AccessDeniedException.class)
+                    .hasMessageContaining("does not use TLS");
         }
         assertThat(store.calls()).isZero();
     }

@@ -2,7 +2,9 @@ package io.flaredb.client.scripted;
 
 import io.grpc.Attributes;
 import io.grpc.BindableService;
+import io.grpc.InsecureServerCredentials;
 import io.grpc.Server;
+import io.grpc.ServerCredentials;
 import io.grpc.ServerTransportFilter;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import java.io.IOException;
@@ -27,17 +29,24 @@ public final class ScriptedServer implements AutoCloseable {
     public final AtomicInteger connections = new AtomicInteger();
 
     private final List<BindableService> services;
+    private final ServerCredentials credentials;
     private final int port;
     private Server server;
 
-    private ScriptedServer(List<BindableService> services, int port) {
+    private ScriptedServer(
+            ServerCredentials credentials, List<BindableService> services, int port) {
+        this.credentials = credentials;
         this.services = services;
         this.port = port;
         this.server = listen();
     }
 
     public static ScriptedServer start(BindableService... services) {
-        return new ScriptedServer(List.of(services), freePort());
+        return start(InsecureServerCredentials.create(), services);
+    }
+
+    public static ScriptedServer start(ServerCredentials credentials, BindableService... services) {
+        return new ScriptedServer(credentials, List.of(services), freePort());
     }
 
     /**
@@ -62,7 +71,8 @@ public final class ScriptedServer implements AutoCloseable {
         try {
             NettyServerBuilder builder =
                     NettyServerBuilder.forAddress(
-                                    new InetSocketAddress(InetAddress.getLoopbackAddress(), port))
+                                    new InetSocketAddress(InetAddress.getLoopbackAddress(), port),
+                                    credentials)
                             .maxInboundMessageSize(32 * 1024 * 1024)
                             .addTransportFilter(new CountConnections());
             services.forEach(builder::addService);

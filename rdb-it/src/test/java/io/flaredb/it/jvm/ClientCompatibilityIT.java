@@ -25,9 +25,11 @@ class ClientCompatibilityIT {
             Pattern.compile("version \"(1[7-9]|2[0-4])\\b");
     private static final String SOURCE = "rdb-it/src/test/java17/Session.java";
 
-    /** Matches the server-side modules and RocksDB, which a client application does not have. */
+    /**
+     * Matches the server-side modules, RocksDB and Micrometer, which an application need not have.
+     */
     private static final String SERVER_SIDE_JARS =
-            ".*(rdb-(storage|pd|server|rpc|embedded|cli|it)\\b|rocksdbjni).*";
+            ".*(rdb-(storage|pd|server|rpc|embedded|cli|it)\\b|rocksdbjni|micrometer).*";
 
     @TempDir Path directory;
 
