@@ -1,6 +1,7 @@
 package io.flaredb.client.pd;
 
 import com.google.common.net.HostAndPort;
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
@@ -20,6 +21,8 @@ import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.grpc.Channel;
 import io.grpc.MethodDescriptor;
+import io.grpc.Status;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.LongFunction;
@@ -104,6 +107,11 @@ final class PdConnection implements PdLocator.Transport {
 
     private <R> CompletableFuture<R> onLeaderFailed(
             String address, Throwable failure, Deadline deadline) {
+        if (isHandshakeFailure(failure)) { // the next search decides whether that is permanent
+            locator.onFailure(address, null);
+            return CompletableFuture.failedFuture(
+                    new RetryableException(String.valueOf(failure.getMessage())));
+        }
         if (failure instanceof RequestRejectedException) {
             return checkRejection(address, failure, deadline)
                     .thenCompose(CompletableFuture::failedFuture);
@@ -212,6 +220,39 @@ final class PdConnection implements PdLocator.Transport {
     @Override
     public RuntimeException failure(String message, boolean retryable) {
         return retryable ? new RetryableException(message) : new RequestRejectedException(message);
+    }
+
+    /**
+     * One misconfigured server must not fail the client while the others are only slow. A failed
+     * handshake therefore counts if most servers deny the client. Any other denial also counts if
+     * all remaining servers are definitely down.
+     */
+    @Override
+    public @Nullable Throwable denial(List<Throwable> failures, int servers) {
+        List<Throwable> denials =
+                failures.stream()
+                        .filter(AccessDeniedException.class::isInstance)
+                        .sorted(Comparator.comparing(PdConnection::isHandshakeFailure))
+                        .toList();
+        if (denials.isEmpty()) {
+            return null;
+        }
+        Throwable denial = denials.get(0);
+        boolean othersAreDown =
+                failures.size() == servers && failures.stream().allMatch(PdConnection::isDefinite);
+        return denials.size() > servers / 2 || (othersAreDown && !isHandshakeFailure(denial))
+                ? denial
+                : null;
+    }
+
+    private static boolean isHandshakeFailure(Throwable failure) {
+        return failure instanceof AccessDeniedException denied
+                && denied.reason() == AccessDeniedException.Reason.TLS_HANDSHAKE;
+    }
+
+    private static boolean isDefinite(Throwable failure) {
+        return failure.getCause() instanceof CallFailedException failed
+                && failed.status().getCode() != Status.Code.DEADLINE_EXCEEDED;
     }
 
     @Override

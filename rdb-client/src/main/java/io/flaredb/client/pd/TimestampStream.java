@@ -286,8 +286,10 @@ public final class TimestampStream implements TimestampCall.Listener, AutoClosea
             }
         }
         RuntimeException error = connection.classify(call.address(), failure);
-        if (failure.status().getCode() == Status.Code.UNIMPLEMENTED) {
-            // Another server has the address. The search decides whether that is permanent.
+        if (failure.status().getCode() == Status.Code.UNIMPLEMENTED
+                || failure.isHandshakeFailure()) {
+            // Only this server may be affected. The search decides whether that is permanent.
+
             error = new RetryableException(String.valueOf(error.getMessage()));
         }
         connection.locator().onFailure(call.address(), failure.redirect());

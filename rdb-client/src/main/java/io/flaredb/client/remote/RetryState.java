@@ -7,9 +7,11 @@ import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
 import io.flaredb.client.routing.Route;
 import io.flaredb.client.session.SessionExpiredException;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -32,6 +34,7 @@ final class RetryState {
     private final Deadline deadline;
     private final Function<SessionExpiredException, RuntimeException> sessionExpiryHandler;
     private @Nullable Map<Long, String> failures; // by store ID; allocated on the first failure
+    private @Nullable Set<Long> failedHandshakes; // store IDs; allocated on the first such failure
     private int timedOutAttempts;
 
     @GuardedBy("this") // a superseded attempt can complete concurrently
@@ -123,6 +126,21 @@ final class RetryState {
     /** Returns false only if no attempt can have taken effect. */
     synchronized boolean mayHaveBeenApplied() {
         return unresolvedAttempts > 0;
+    }
+
+    /**
+     * Records that the TLS handshake with a store failed. Call {@link #recordFailure} first.
+     *
+     * @return whether every replica has been tried, and the handshake failed with most of them
+     */
+    boolean recordHandshakeFailure(Route route) {
+        if (failedHandshakes == null) {
+            failedHandshakes = new HashSet<>();
+        }
+        failedHandshakes.add(route.storeId());
+        int replicas = route.region().getPeersCount();
+        return failedHandshakes.size() > replicas / 2
+                && Objects.requireNonNull(failures).size() >= replicas;
     }
 
     /**

@@ -1,6 +1,7 @@
 package io.flaredb.client.remote;
 
 import com.google.protobuf.MessageLite;
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.concurrent.Futures;
@@ -293,6 +294,9 @@ final class StoreRpcClient {
         if (ErrorClassifier.isDenial(failed.status())) { // the store is healthy
             return ErrorClassifier.ofRead(route.store(), failed);
         }
+        if (failed.isHandshakeFailure()) {
+            return onHandshakeFailure(route, failed, state);
+        }
         if (failed.status() == UnaryCall.PUSHBACK) { // backpressure from a healthy store
             return new RetryableException(
                     state.recordFailure(route, failed.describe()), PUSHBACK_BACKOFF_NANOS, failed);
@@ -333,6 +337,18 @@ final class StoreRpcClient {
         return classified instanceof RetryableException
                 ? new RetryableException(state.recordFailure(route, failed.describe()), 0, failed)
                 : classified;
+    }
+
+    /** Tries the other replicas first, because only this store may be misconfigured. */
+    private RuntimeException onHandshakeFailure(
+            Route route, CallFailedException failed, RetryState state) {
+        health.markFailed(route.storeId(), state.deadline().timeoutNanos());
+        locator.switchReplica(route);
+        String message = state.recordFailure(route, failed.describe());
+        return state.recordHandshakeFailure(route)
+                ? new AccessDeniedException(
+                        AccessDeniedException.Reason.TLS_HANDSHAKE, message, failed)
+                : new RetryableException(message, 0, failed);
     }
 
     /**

@@ -2,6 +2,7 @@ package io.flaredb.client.transport;
 
 import io.flaredb.proto.connect.ConnectFailures;
 import io.flaredb.proto.connect.PdRedirect;
+import io.flaredb.proto.connect.TlsFailure;
 import io.grpc.Status;
 import org.jspecify.annotations.Nullable;
 
@@ -66,6 +67,11 @@ public final class CallFailedException extends RuntimeException {
     /** Returns whether the call was denied for a token or certificate that is now replaced. */
     public boolean isIdentityOutdated() {
         return status == IdentityInterceptor.OUTDATED;
+    }
+
+    /** Returns whether the call was not sent because of a TLS failure that a retry cannot fix. */
+    public boolean isHandshakeFailure() {
+        return !maybeSent && TlsFailure.of(status) != null;
     }
 
     /** Describes the failure as a phrase that follows the server's name. */

@@ -1,5 +1,6 @@
 package io.flaredb.client.transport;
 
+import io.flaredb.proto.connect.TlsFailure;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ClientCall;
@@ -74,7 +75,8 @@ final class ChannelActivityInterceptor implements ClientInterceptor {
     /**
      * Returns whether the channel may have failed permanently. After an internal error, such as a
      * failure to create a thread, gRPC enters panic mode and fails every call immediately
-     * (grpc/grpc-java issue 6421).
+     * (grpc/grpc-java issue 6421). After a TLS failure, gRPC repeats that failure until it has
+     * reconnected, although the certificates may have been corrected.
      */
     boolean isBroken() {
         return broken;
@@ -117,7 +119,9 @@ final class ChannelActivityInterceptor implements ClientInterceptor {
 
         @Override
         public void onClose(Status status, Metadata trailers) {
-            if (!headersReceived && status.getCode() == Status.Code.INTERNAL) {
+            if (!headersReceived
+                    && (status.getCode() == Status.Code.INTERNAL
+                            || TlsFailure.of(status) != null)) {
                 broken = true;
             }
             super.onClose(status, trailers);

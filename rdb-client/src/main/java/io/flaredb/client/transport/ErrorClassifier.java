@@ -23,6 +23,10 @@ public final class ErrorClassifier {
      * @return a {@link RetryableException} or an exception of the public API
      */
     public static RuntimeException ofRead(String peer, CallFailedException failed) {
+        if (failed.isHandshakeFailure()) {
+            return new AccessDeniedException(
+                    Reason.TLS_HANDSHAKE, peer + " " + failed.describe(), failed);
+        }
         return switch (failed.status().getCode()) {
             case INVALID_ARGUMENT, OUT_OF_RANGE, NOT_FOUND ->
                     new InvalidRequestException(description(peer, failed), failed);

@@ -1,5 +1,6 @@
 package io.flaredb.client.transport;
 
+import io.flaredb.proto.connect.TlsFailure;
 import io.grpc.CallCredentials;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
@@ -49,9 +50,8 @@ final class IdentityInterceptor implements ClientInterceptor {
 
     /** Returns {@link #OUTDATED} instead of a denial that a new channel may not receive. */
     Status checkDenial(Status status) {
-        return ErrorClassifier.isDenial(status) && identity.isOutdated(snapshot)
-                ? OUTDATED
-                : status;
+        boolean denied = ErrorClassifier.isDenial(status) || TlsFailure.of(status) != null;
+        return denied && identity.isOutdated(snapshot) ? OUTDATED : status;
     }
 
     @Override

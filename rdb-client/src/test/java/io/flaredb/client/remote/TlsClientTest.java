@@ -167,8 +167,9 @@ class TlsClientTest {
     @Test
     void deniesWithoutWaitingForAPausedEndpoint() throws IOException {
         validToken = "valid";
-        SilentHost paused = new SilentHost();
-        resources.add(paused);
+        ScriptedServer paused = server(InsecureServerCredentials.create());
+        paused.stop();
+        resources.add(new SilentHost(paused.port()));
         ScriptedServer second = server(certificates.node().serverCredentials());
         FlareDb db =
                 connect(

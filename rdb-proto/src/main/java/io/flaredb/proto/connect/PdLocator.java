@@ -56,6 +56,18 @@ public final class PdLocator {
         RuntimeException failure(String message, boolean retryable);
 
         boolean isRetryable(Throwable failure);
+
+        /**
+         * Decides whether a search that no server has served must fail permanently, because the
+         * servers deny the caller.
+         *
+         * @param failures the failures so far
+         * @param servers the number of servers that were asked
+         * @return the failure of the search, or null to treat the failures like any others
+         */
+        default @Nullable Throwable denial(List<Throwable> failures, int servers) {
+            return null;
+        }
     }
 
     /**
@@ -357,7 +369,9 @@ public final class PdLocator {
                 ends = hasLeader || waitIsOver || responses.isComplete();
                 if (!ends
                         && !timerStarted
-                        && (found != null || (!bound && responses.hasCluster()))) {
+                        && (found != null
+                                || (!bound && responses.hasCluster())
+                                || responses.denial() != null)) {
                     timerStarted = true;
                     long waitNanos = found != null ? LEADER_WAIT_NANOS : MAJORITY_WAIT_NANOS;
                     after(Math.min(waitNanos, timeoutNanos), () -> evaluate(true));

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Collects the responses to one search of {@link PdLocator}, decides which cluster they indicate,
@@ -117,12 +118,26 @@ final class PdResponses {
         return 0;
     }
 
+    /** Returns the failure that shows that the servers deny the caller, or null. */
+    @Nullable Throwable denial() {
+        return infos.isEmpty()
+                ? transport.denial(
+                        asked.stream().filter(failures::containsKey).map(failures::get).toList(),
+                        asked.size())
+                : null;
+    }
+
     /**
-     * Explains why no leader was found. The failure is permanent only if that of every server is.
+     * Explains why no leader was found. The failure is permanent only if it is a denial, or if that
+     * of every server is permanent.
      *
      * @param clusterId the right cluster, or 0 if none was chosen
      */
     Throwable explain(long clusterId) {
+        Throwable denial = denial();
+        if (denial != null) {
+            return denial;
+        }
         if (clusterId == 0 && hasCluster()) {
             return transport.failure(
                     "the endpoints belong to different clusters: "
