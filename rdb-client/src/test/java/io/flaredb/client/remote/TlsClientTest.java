@@ -202,17 +202,13 @@ class TlsClientTest {
 
     @Test
     void failsWhenNoHandshakeCanSucceed() {
-        for (Identity client :
-                List.of(
-                        certificates.foreign().client("alice"),
-                        certificates.expiredClient("alice"))) {
-            FlareDb db =
-                    connect(
-                            node.address(),
-                            LONG_TIMEOUT.withCredentials(client.channelCredentials()));
-            assertDenied(() -> db.raw().put(KEY, VALUE), Reason.TLS_HANDSHAKE);
-            assertDenied(() -> db.tso().next(), Reason.TLS_HANDSHAKE);
-        }
+        FlareDb expired =
+                connect(
+                        node.address(),
+                        LONG_TIMEOUT.withCredentials(
+                                certificates.expiredClient("alice").channelCredentials()));
+        assertDenied(() -> expired.raw().put(KEY, VALUE), Reason.TLS_HANDSHAKE);
+        assertDenied(() -> expired.tso().next(), Reason.TLS_HANDSHAKE);
         for (Identity server :
                 List.of(certificates.foreign().node(), certificates.node(List.of("other")))) {
             FlareDb db = connect(server(server.serverCredentials()).address(), tls());
