@@ -43,6 +43,7 @@ public final class StoreServer implements AutoCloseable {
     /** Shorter waits are not logged, because they are normal when processes start together. */
     private static final long LOG_WAIT_AFTER_NANOS = TimeUnit.SECONDS.toNanos(5);
 
+    private static final long WARN_WAIT_AFTER_NANOS = TimeUnit.SECONDS.toNanos(20);
     private static final long JOIN_RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
     private static final long LOG_WAIT_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(30);
@@ -65,6 +66,8 @@ public final class StoreServer implements AutoCloseable {
     private final KvProxy proxy;
 
     private volatile boolean addressVerified;
+    private final long startedNanos = System.nanoTime();
+    private final boolean isNew;
     private volatile String loggedWait = ""; // a node calls join() repeatedly
     private volatile @Nullable Thread backgroundJoin; // set if the store was ready before bootstrap
 
@@ -95,6 +98,7 @@ public final class StoreServer implements AutoCloseable {
             node.close();
             throw e;
         }
+        isNew = node.identity().clusterId() == 0;
         loops = new EventLoops();
         kvService = new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
         List<BindableService> services = new ArrayList<>(otherServices);
@@ -360,19 +364,31 @@ public final class StoreServer implements AutoCloseable {
                             ? waitingFor + "; a new cluster needs 'flaredb init'"
                             : waitingFor);
             boolean shouldLog = System.nanoTime() - startNanos >= LOG_WAIT_AFTER_NANOS;
-            if (shouldLog && !waitingFor.equals(loggedWait)) {
-                // A new cluster normally waits for its other stores, or for 'flaredb init'.
-                boolean isNormal =
-                        detail.isEmpty()
-                                || (options.pdCandidate() && node.identity().clusterId() == 0);
-                log.atLevel(isNormal ? Level.INFO : Level.WARN)
-                        .log("waiting for {}{}", waitingFor, detail);
-                loggedWait = waitingFor;
+            if (shouldLog) {
+                logWait(waitingFor, detail);
             }
             LockSupport.parkNanos(JOIN_RETRY_NANOS);
             if (Thread.interrupted()) {
                 throw new CancellationException("interrupted while waiting for " + waitingFor);
             }
+        }
+    }
+
+    /**
+     * Logs what the store is waiting for, and warns once if the wait becomes long. A new cluster
+     * may wait for its other stores or for {@code flaredb init} for any length of time.
+     *
+     * @param problem why the placement driver is unavailable; empty if it is available
+     */
+    private void logWait(String waitingFor, String problem) {
+        boolean isExpected =
+                problem.isEmpty()
+                        || (isNew && options.pdCandidate())
+                        || System.nanoTime() - startedNanos < WARN_WAIT_AFTER_NANOS;
+        Level level = isExpected ? Level.INFO : Level.WARN;
+        if (!loggedWait.equals(level + waitingFor)) {
+            loggedWait = level + waitingFor;
+            log.atLevel(level).log("waiting for {}{}", waitingFor, problem);
         }
     }
 

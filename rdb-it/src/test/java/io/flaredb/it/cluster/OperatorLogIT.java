@@ -119,6 +119,7 @@ class OperatorLogIT {
                 .isNotEmpty()
                 .filteredOn(line ->
                         !line.matches(".*(file descriptor limit|slow fsync|slow request).*"))
-                .allMatch(line -> line.contains("INFO"));
+                .filteredOn(line -> !line.contains("INFO"))
+                .isEmpty();
     }
 }

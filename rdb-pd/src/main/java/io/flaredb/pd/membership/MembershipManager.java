@@ -21,6 +21,7 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /**
  * Manages the placement driver's membership in one process, whether or not it runs a member.
@@ -77,9 +78,17 @@ public final class MembershipManager implements AutoCloseable {
                 // The next leader continues.
             } catch (RuntimeException e) {
                 if (!closed && warnings.isDue()) {
-                    LOG.warn(
-                            "cannot maintain the PD members: {}",
-                            e instanceof PlacementDriverException ? e.getMessage() : e.toString());
+                    // An election may interrupt a change. A lasting loss of the quorum has its own
+                    // warning.
+                    LOG.atLevel(
+                                    e instanceof PlacementDriverException.Unavailable
+                                            ? Level.INFO
+                                            : Level.WARN)
+                            .log(
+                                    "cannot maintain the PD members: {}",
+                                    e instanceof PlacementDriverException
+                                            ? e.getMessage()
+                                            : e.toString());
                 }
             }
             if (!hasChanged && !closed) {

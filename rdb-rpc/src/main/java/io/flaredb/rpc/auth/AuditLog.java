@@ -57,6 +57,9 @@ public final class AuditLog {
 
     /** Publishes the number of denials, including those that the rate limit has suppressed. */
     public void registerMetrics(MeterRegistry registry) {
+        if (registry.find("flaredb.auth.denials").meter() != null) {
+            return; // the servers of one process share this log, and Micrometer would warn
+        }
         Map.of("unauthenticated", unauthenticated, "permission_denied", permissionDenied)
                 .forEach((reason, count) ->
                         FunctionCounter.builder("flaredb.auth.denials", count, AtomicLong::get)
