@@ -66,7 +66,19 @@ class HelpTest {
 
     @ParameterizedTest
     @ValueSource(
-            strings = {"", "raw ", "cas ", "store ", "region ", "scheduler ", "config ", "bench "})
+            strings = {
+                "",
+                "raw ",
+                "cas ",
+                "store ",
+                "region ",
+                "scheduler ",
+                "user ",
+                "user token ",
+                "role ",
+                "config ",
+                "bench "
+            })
     void groupHelpDescribesEachCommandInCompleteSentences(String group) {
         String help = CliRun.words(group + "--help").out();
         String commands = help.split("\nCommands:\n", 2)[1].split("\n\n", 2)[0];

@@ -9,6 +9,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.KeyValue;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
@@ -16,7 +17,13 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.auth.Auth;
+import io.flaredb.client.auth.Grant;
+import io.flaredb.client.auth.IssuedToken;
+import io.flaredb.client.auth.Permission;
+import io.flaredb.client.auth.UserInfo;
 import io.flaredb.client.tso.TimestampRange;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
@@ -55,6 +62,45 @@ abstract class LifecycleContract extends EdgeCaseContract {
         assertThat(catchThrowable(() -> db().cas().update(KEY, failing))).isSameAs(error);
         assertThat(failureOf(db().cas().async().update(KEY, failing))).isSameAs(error);
         assertThat(db().cas().get(KEY)).contains(new VersionedValue(1, VALUE));
+    }
+
+    @Test
+    void managesUsersRolesAndTokensDurably() {
+        Auth auth = db().auth();
+        Bytes prefix = Bytes.wrap(new byte[] {0, -1});
+        auth.createRole("app");
+        auth.async().createRole("old").join();
+        auth.grant("app", Permission.WRITE, prefix);
+        auth.grant("app", Permission.READ, prefix);
+        auth.grant("app", Permission.READ, prefix);
+        auth.grant("app", Permission.ADMIN, Bytes.EMPTY);
+        auth.revoke("app", Permission.ADMIN, Bytes.EMPTY);
+        assertThat(auth.createUser("alice", "old").unconfirmedAddresses()).isEmpty();
+        auth.grantRole("alice", "app");
+        auth.deleteRole("old");
+        IssuedToken kept = auth.createToken("alice", Duration.ofHours(1));
+        auth.revokeToken(auth.createToken("alice").token());
+
+        assertThat(kept.token()).matches("flaredb_" + kept.info().id() + "_[0-9a-f]{64}");
+        assertThat(kept.toString()).doesNotContain(kept.token());
+        assertThat(kept.info().expires()).contains(kept.info().created().plusSeconds(3_600));
+        assertThat(auth.whoAmI().user()).isEmpty();
+        assertThatThrownBy(() -> auth.createUser("alice"))
+                .isInstanceOf(RequestRejectedException.class);
+        assertThatThrownBy(() -> auth.createUser("bob", "old"))
+                .isInstanceOf(InvalidRequestException.class);
+        assertThatThrownBy(() -> auth.user("bob")).isInstanceOf(InvalidRequestException.class);
+        assertThatThrownBy(() -> auth.createToken("alice", Duration.ZERO))
+                .isInstanceOf(InvalidRequestException.class);
+
+        restart(_ -> {});
+        assertThat(db().auth().users())
+                .containsExactly(
+                        new UserInfo("alice", List.of("app"), List.of(kept.info())),
+                        new UserInfo("root", List.of(), List.of()));
+        assertThat(db().auth().role("app").grants())
+                .containsExactly(
+                        new Grant(Permission.READ, prefix), new Grant(Permission.WRITE, prefix));
     }
 
     @Test

@@ -8,6 +8,8 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.tso.TimestampLayout;
+import io.flaredb.proto.auth.AccessPolicy;
+import io.flaredb.proto.auth.User;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
@@ -171,6 +173,27 @@ class RebuildPlanTest {
         assertThatThrownBy(() ->
                         plan(Set.of(), report(1, checkpoint(5, 1), ALL), report(2, THREE_STORES)))
                 .hasMessageContaining("store 2 at host:2 has been removed");
+    }
+
+    @Test
+    void keepsTheNewestPolicyAndSupersedesChangesThatNoStoreHasReceived() {
+        AccessPolicy newest =
+                AccessPolicy.newBuilder()
+                        .setRevision(6)
+                        .addUsers(User.newBuilder().setName("alice"))
+                        .build();
+        RebuildPlan plan =
+                plan(
+                        Set.of(3L),
+                        report(1, THREE_STORES, ALL).toBuilder()
+                                .setPolicy(AccessPolicy.newBuilder().setRevision(5))
+                                .build(),
+                        report(2, THREE_STORES, ALL).toBuilder().setPolicy(newest).build());
+
+        MetadataCodec.StateBuilder builder = new MetadataCodec.StateBuilder();
+        plan.records(Map.of(), 0).forEach(builder::add);
+        assertThat(builder.policy().policy().getUsersList()).isEqualTo(newest.getUsersList());
+        assertThat(builder.policy().policy().getRevision()).isGreaterThan(1_000_000);
     }
 
     private static RebuildPlan plan(Set<Long> lost, StoreReport... reports) {
