@@ -48,7 +48,11 @@ class UserCommandsTest {
     private Identity node;
     private Identity root;
     private PlacementDriverServer pd;
+
+    @SuppressWarnings("NullAway.Init") // set by listen
     private StoreServer store;
+
+    @SuppressWarnings("NullAway.Init") // set by listen
     private AccessControl storeAccess;
 
     @TempDir Path directory;

@@ -67,6 +67,8 @@ class CorpusReplayTest {
         assertThat(services)
                 .containsExactlyInAnyOrder(
                         "AddressProbe",
+                        "Auth",
+                        "PolicyDistribution",
                         "ClusterInit",
                         "FlareKv",
                         "FlareRegion",
