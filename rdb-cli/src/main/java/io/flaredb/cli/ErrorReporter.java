@@ -19,6 +19,7 @@ import io.flaredb.rpc.address.AdvertisedAddressException;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.storage.StorageException;
 import java.io.PrintStream;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
 import org.slf4j.LoggerFactory;
@@ -162,7 +163,13 @@ final class ErrorReporter {
         String unknown = "unknown option '" + argument + "'";
         // An argument with a single dash is more likely a key or value than a mistyped option.
         if (argument.startsWith("--")) {
-            List<String> similar = suggestions(argument, command);
+            // picocli suggests every option with the same first two letters, in no useful order.
+            List<String> similar =
+                    suggestions(argument, command).stream()
+                            .sorted(
+                                    Comparator.comparingInt(
+                                            name -> Math.abs(name.length() - argument.length())))
+                            .toList();
             if (!similar.isEmpty()) {
                 return unknown + "; did you mean " + String.join(" or ", similar) + "?";
             }

@@ -36,7 +36,7 @@ cas put k v other                      | missing required option: '--expect=N
 raw help put                           | one of put, get, delete, scan, count,
 raw gett get                           | unknown command 'gett'; did you mean get?
 dev -o text                            | unknown option '-o' (see flaredb dev --help)
-region transfer-leader 2 --too 3       | unknown option '--too'; did you mean --to?
+region transfer-leader 2 --too 3       | unknown option '--too'; did you mean --to or --token-file?
 bench baselines --rate 5                | unknown option '--rate' (see flaredb bench baselines --help)
 dev --pd 127.0.0.1:2379                | unknown option '--pd'; did you mean --pd-addr? (see flaredb dev --help)
 --pd 127.0.0.1:2379 dev --data-dir=/dev/null | '--pd' is not an option of dev (see flaredb dev --help)
