@@ -3,6 +3,7 @@ package io.flaredb.rpc;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessInterceptor;
 import io.flaredb.rpc.auth.AuditInterceptor;
+import io.flaredb.rpc.auth.CallRejector;
 import io.flaredb.rpc.auth.PeerCertificate;
 import io.flaredb.rpc.auth.StreamAccessInterceptor;
 import io.flaredb.rpc.monitor.RpcMetrics;
@@ -261,6 +262,7 @@ public final class RpcServer implements AutoCloseable {
         if (access.isEnabled()) {
             // The last interceptor runs first.
             builder.addTransportFilter(PeerCertificate.reader(access))
+                    .addStreamTracerFactory(CallRejector.FACTORY)
                     .intercept(new AccessInterceptor(access));
         }
         Server server = builder.build();

@@ -158,13 +158,17 @@ class RpcAccessTest {
                         .setReplicas(1)
                         .setPdMembers(1)
                         .build();
-        TestCertificates.Identity admin = ca.client("root");
+        Channel second = connect(1, ca.client("root").channelCredentials());
         // The second node forwards the call to the first one.
-        eventually(() ->
-                ClusterInitGrpc.newBlockingStub(connect(1, admin.channelCredentials()))
-                        .initCluster(init));
+        eventually(() -> ClusterInitGrpc.newBlockingStub(second).initCluster(init));
         nodes.forEach(CompletableFuture::join);
 
+        for (int node = 0; node < nodes.size(); node++) { // A cluster without users denies as well.
+            Channel stranger = withToken(connect(node, ca.anonymous()), "flaredb_0_unknown");
+            await().untilAsserted(() ->
+                    assertThat(call(stranger, "flaredb.auth.v1.Auth/WhoAmI"))
+                            .isEqualTo(UNAUTHENTICATED));
+        }
         auth = AuthGrpc.newBlockingStub(root);
         eventually(() -> auth.createUser(CreateUserRequest.newBuilder().setUser("guest").build()));
         createUser("alice", "app/");

@@ -179,7 +179,7 @@ class AccessInterceptorTest {
     }
 
     @Test
-    void largeDeniedRequestsDoNotBlockTheirConnection() {
+    void resetsTheStreamOfALargeDeniedRequest() {
         access.update(
                 AccessPolicy.newBuilder().addUsers(User.newBuilder().setName("alice")).build());
         ManagedChannel alice = connect(ca.client("alice").channelCredentials());
@@ -195,6 +195,8 @@ class AccessInterceptorTest {
         }
 
         assertThat(whoAmI(alice)).isEqualTo("alice");
+        alice.shutdown(); // completes only if no stream still has unsent data
+        await().until(alice::isTerminated);
     }
 
     @Test
