@@ -19,7 +19,7 @@ public enum HostRole {
         this.label = label;
     }
 
-    /** Returns the value of the {@code role} label of metrics. */
+    /** Returns the value of the {@code component} label of metrics. */
     public String label() {
         return label;
     }

@@ -15,6 +15,10 @@ public final class PortAllocator {
     private static final int MIN_PORT = 10_240;
     private static final int MAX_PORT = 32_767;
 
+    // A server takes the first free port of this range as its default HTTP port.
+    private static final int MIN_HTTP_PORT = 20_180;
+    private static final int MAX_HTTP_PORT = 20_290;
+
     /** A port is never allocated twice, because its owner may be only temporarily down. */
     private static final Set<Integer> ALLOCATED = ConcurrentHashMap.newKeySet();
 
@@ -24,6 +28,9 @@ public final class PortAllocator {
     public static String address() {
         while (true) {
             int port = ThreadLocalRandom.current().nextInt(MIN_PORT, MAX_PORT + 1);
+            if (port >= MIN_HTTP_PORT && port <= MAX_HTTP_PORT) {
+                continue;
+            }
             try (ServerSocket socket = new ServerSocket()) {
                 socket.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), port));
                 if (ALLOCATED.add(port)) {

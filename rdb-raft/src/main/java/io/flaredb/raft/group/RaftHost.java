@@ -168,7 +168,7 @@ public final class RaftHost implements AutoCloseable {
      * before starting a group.
      */
     public void publishMetrics(ServerEnvironment environment) {
-        MetricGroup group = environment.newMetricGroup("role", options.role().label());
+        MetricGroup group = environment.newMetricGroup("component", options.role().label());
         StorageMetrics.register(group, engine);
         raftMetrics =
                 new RaftMetrics(

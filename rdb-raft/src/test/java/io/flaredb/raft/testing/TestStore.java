@@ -6,11 +6,14 @@ import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -26,6 +29,7 @@ public final class TestStore implements AutoCloseable {
     public final StorageEngine engine;
     final RaftHost host;
     public final RpcServer server;
+    public final MeterRegistry metrics = new SimpleMeterRegistry();
     public final List<Throwable> fatal = new CopyOnWriteArrayList<>();
     final Map<RegionId, RaftGroup<Long>> groups = new ConcurrentHashMap<>();
     private final Map<RegionId, PutStateMachine> machines = new ConcurrentHashMap<>();
@@ -41,6 +45,7 @@ public final class TestStore implements AutoCloseable {
                         addresses::get,
                         InsecureChannelCredentials.create(),
                         fatal::add);
+        host.publishMetrics(ServerEnvironment.DEFAULT.withMeterRegistry(metrics));
         server =
                 RpcServer.start(
                         new HostAndPort("127.0.0.1", 0),

@@ -73,9 +73,9 @@ public final class RpcMetrics extends ServerStreamTracer.Factory {
 
     private static Tags tags(MethodDescriptor<?, ?> method, Status.Code code) {
         return Tags.of(
-                "service",
+                "grpc_service",
                 String.valueOf(method.getServiceName()),
-                "method",
+                "grpc_method",
                 String.valueOf(method.getBareMethodName()),
                 "result",
                 code.name().toLowerCase(Locale.ROOT));
