@@ -1,4 +1,7 @@
-/** Whole-process tests that a cluster of nodes keeps serving while one node is down. */
+/**
+ * Whole-process tests that a cluster of nodes keeps serving while one node is down, and reports an
+ * outage.
+ */
 @NullMarked
 package io.flaredb.it.availability;
 

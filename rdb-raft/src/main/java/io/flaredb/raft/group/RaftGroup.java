@@ -144,9 +144,12 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         return applyingIndex;
     }
 
-    /** Returns the number of committed entries in this replica's log that it has not applied. */
+    /**
+     * Returns the number of log entries that this replica has not applied. It includes uncommitted
+     * entries, because JRaft's commit index stops while the state machine is blocked.
+     */
     long applyLag() {
-        return lag(running -> running.getLastCommittedIndex() - running.getLastAppliedLogIndex());
+        return lag(running -> running.getLastLogIndex() - running.getLastAppliedLogIndex());
     }
 
     /**

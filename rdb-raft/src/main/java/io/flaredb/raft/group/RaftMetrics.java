@@ -52,7 +52,7 @@ final class RaftMetrics {
                 () -> (double) groups.get().mapToLong(RaftMetrics::unresponsiveFollowers).sum());
         metrics.gauge(
                 "flaredb.raft.apply.lag.entries",
-                "Committed entries that the slowest replica has received but not applied",
+                "Log entries that the slowest replica has appended but not applied",
                 () -> max(RaftGroup::applyLag));
         metrics.gauge(
                 "flaredb.raft.replication.lag.entries",
