@@ -10,10 +10,19 @@ import io.flaredb.it.cluster.ReplicatedCluster;
 import io.flaredb.it.fault.SyncWatch;
 import io.flaredb.it.process.FlareProcess;
 import io.flaredb.it.process.NodeSpec;
+import io.flaredb.it.process.PortAllocator;
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.URI;
+import java.net.URLConnection;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
+import java.util.Map;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -25,6 +34,9 @@ class DiskStallIT {
     private static final Bytes KEY = Bytes.utf8("k");
 
     @TempDir Path directory;
+
+    private final List<String> httpAddresses =
+            Stream.generate(PortAllocator::address).limit(SERVERS).toList();
 
     @Test
     void leaderWithStalledDiskIsReplacedAndCatchesUpAfterwards() throws Exception {
@@ -54,10 +66,32 @@ class DiskStallIT {
                         return ReplicaInspector.leader(cluster, db, KEY) != stalled;
                     });
             db.raw().put(KEY, Bytes.utf8("after failover"));
+            await("the stalled store to report the stall")
+                    .atMost(FlareProcess.DEADLINE)
+                    .until(() ->
+                            storeGauge(stalled, "flaredb_raft_log_busy_seconds") > 3
+                                    && storeGauge(stalled, "flaredb_raft_leaders") == 0);
 
             Files.delete(stallFile(stalled));
             ReplicaInspector.awaitConsistent(cluster, db, SERVERS);
             assertThat(db.raw().get(KEY)).contains(Bytes.utf8("after failover"));
+        }
+    }
+
+    /** Fails if the scrape waits for the disk. */
+    private double storeGauge(int server, String name) throws IOException {
+        URLConnection connection =
+                URI.create("http://" + httpAddresses.get(server) + "/metrics")
+                        .toURL()
+                        .openConnection();
+        connection.setReadTimeout((int) FlareProcess.DEADLINE.toMillis());
+        try (InputStream body = connection.getInputStream()) {
+            return new String(body.readAllBytes(), StandardCharsets.UTF_8)
+                    .lines()
+                    .filter(line -> line.startsWith(name + "{component=\"store\"}"))
+                    .mapToDouble(line -> Double.parseDouble(line.split(" ")[1]))
+                    .findFirst()
+                    .orElseThrow();
         }
     }
 
@@ -68,6 +102,7 @@ class DiskStallIT {
     private NodeSpec spec(SyncWatch watch, int server) {
         SyncWatch serverWatch = watch.loggingTo(directory.resolve("syncs-" + server));
         return NodeSpec.local(directory.resolve("server-" + server))
-                .with(serverWatch.environmentStallingWhile(stallFile(server)));
+                .with(serverWatch.environmentStallingWhile(stallFile(server)))
+                .with(Map.of("FLAREDB_HTTP_ADDR", httpAddresses.get(server)));
     }
 }

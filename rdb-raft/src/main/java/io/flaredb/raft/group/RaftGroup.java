@@ -35,7 +35,6 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
-import java.util.function.ToLongFunction;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -65,6 +64,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     private final RaftOptions options;
     private final StateMachine<R> machine;
     private final LongSupplier savedTerm; // the highest term that this replica has seen
+    private final LongSupplier lastIndex; // of the durable log
     private final Supplier<Set<Long>> storesLowOnDiskSpace;
     private final Consumer<Throwable> onFatal;
     private final Runnable onClose;
@@ -101,6 +101,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
             RaftOptions options,
             StateMachine<R> machine,
             LongSupplier savedTerm,
+            LongSupplier lastIndex,
             Supplier<Set<Long>> storesLowOnDiskSpace,
             Consumer<Throwable> onFatal,
             Runnable onClose) {
@@ -110,6 +111,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         this.options = options;
         this.machine = machine;
         this.savedTerm = savedTerm;
+        this.lastIndex = lastIndex;
         this.storesLowOnDiskSpace = storesLowOnDiskSpace;
         this.onFatal = onFatal;
         this.onClose = onClose;
@@ -145,28 +147,20 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     }
 
     /**
-     * Returns the number of log entries that this replica has not applied. It includes uncommitted
-     * entries, because JRaft's commit index stops while the state machine is blocked.
+     * Returns the number of durable log entries that wait for the state machine. It takes no lock,
+     * because JRaft holds its lock while a stalled disk saves a vote.
      */
     long applyLag() {
-        return lag(running -> running.getLastLogIndex() - running.getLastAppliedLogIndex());
+        long first = applyingIndex;
+        return first == 0 ? 0 : Math.max(0, lastIndex.getAsLong() - first + 1);
     }
 
     /**
-     * Returns the number of entries up to the leader's commit index that this replica has not
-     * received.
+     * Returns the number of entries up to the leader's commit index that are not durable on this
+     * replica. Never blocks.
      */
     long replicationLag(long leaderCommitIndex) {
-        return lag(running -> leaderCommitIndex - running.getLastLogIndex());
-    }
-
-    private long lag(ToLongFunction<Node> difference) {
-        Node running = node;
-        try {
-            return running == null ? 0 : Math.max(0, difference.applyAsLong(running));
-        } catch (IllegalStateException e) { // the node is starting or stopping
-            return 0;
-        }
+        return Math.max(0, leaderCommitIndex - lastIndex.getAsLong());
     }
 
     void setApplyingIndex(long index) {

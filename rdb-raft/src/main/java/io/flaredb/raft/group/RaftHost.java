@@ -218,6 +218,7 @@ public final class RaftHost implements AutoCloseable {
                         options,
                         machine,
                         () -> log.hardState().term(),
+                        log::lastIndex,
                         connections::storesLowOnDiskSpace,
                         onFatal,
                         () -> {

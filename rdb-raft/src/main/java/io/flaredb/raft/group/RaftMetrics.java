@@ -56,7 +56,7 @@ final class RaftMetrics {
                 () -> max(RaftGroup::applyLag));
         metrics.gauge(
                 "flaredb.raft.replication.lag.entries",
-                "Committed entries that the slowest replica has not received",
+                "Committed entries that the slowest replica has not appended",
                 () -> max(group -> group.replicationLag(leaderCommitIndex.applyAsLong(group))));
     }
 
