@@ -22,9 +22,12 @@ export class FlareDb {
   #current = 0;
   #session = newSession();
 
-  /** endpoints is a comma-separated list of host:port. timeoutMs covers all attempts of a request. */
-  constructor(endpoints, timeoutMs = 15000) {
-    const credentials = grpc.credentials.createInsecure();
+  /**
+   * endpoints is a comma-separated list of host:port. timeoutMs covers all attempts of a request. For a cluster with
+   * TLS, security is { ca, token } or { ca, cert, key }; ca, cert and key are Buffers in PEM format.
+   */
+  constructor(endpoints, timeoutMs = 15000, security = {}) {
+    const credentials = newCredentials(security);
     this.#timeoutMs = timeoutMs;
     this.#nodes = endpoints.split(",").map((address) => ({
       kv: new kv.v1.FlareKv(address, credentials, CHANNEL_OPTIONS),
@@ -105,6 +108,21 @@ export class FlareDb {
       }
     }
   }
+}
+
+function newCredentials({ ca, cert, key, token }) {
+  if (!ca) {
+    if (token || cert) throw new Error("a token or a certificate requires ca");
+    return grpc.credentials.createInsecure();
+  }
+  const tls = grpc.credentials.createSsl(ca, key, cert);
+  if (!token) return tls;
+  const bearer = grpc.credentials.createFromMetadataGenerator((_, callback) => {
+    const headers = new grpc.Metadata();
+    headers.set("authorization", `Bearer ${token}`);
+    callback(null, headers);
+  });
+  return grpc.credentials.combineChannelCredentials(tls, bearer);
 }
 
 function newSession(minStartMs = 0) {

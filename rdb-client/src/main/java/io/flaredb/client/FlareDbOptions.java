@@ -150,7 +150,8 @@ public record FlareDbOptions(
      * a previous token is retried, so the previous token may be revoked as soon as the supplier
      * returns the new one.
      *
-     * <p>All tokens must belong to the same user, because writes are deduplicated per user.
+     * <p>All tokens must belong to the same user, because writes are deduplicated per user. The
+     * cluster denies the token of another user.
      *
      * @param token returns the same value until the token is rotated. It runs on the client's
      *     threads and must not block.

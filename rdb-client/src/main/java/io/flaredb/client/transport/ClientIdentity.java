@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.X509KeyManager;
@@ -26,6 +27,7 @@ public final class ClientIdentity {
     private final ChannelCredentials credentials;
     private final @Nullable Supplier<String> token;
     private final List<KeyManager> keyManagers;
+    private final AtomicReference<String> user = new AtomicReference<>("");
     private volatile Snapshot current;
 
     /** The token and certificates at one time. Every change creates a new instance. */
@@ -65,7 +67,7 @@ public final class ClientIdentity {
 
     /** Checks for changes once per second until the timer is closed. */
     public void poll(Timer timer) {
-        if (token == null && keyManagers.isEmpty()) {
+        if (!canChange()) {
             return;
         }
         timer.after(
@@ -76,6 +78,21 @@ public final class ClientIdentity {
                         refresh();
                     }
                 });
+    }
+
+    /** Returns whether the client has a token or a certificate that may be replaced. */
+    boolean canChange() {
+        return token != null || !keyManagers.isEmpty();
+    }
+
+    /** Returns the user that the first response named, or an empty string. */
+    String user() {
+        return Objects.requireNonNull(user.get());
+    }
+
+    /** Binds the client to a user permanently, unless it is already bound. */
+    void bind(String name) {
+        user.updateAndGet(bound -> bound.isEmpty() ? name : bound);
     }
 
     ChannelCredentials credentials() {

@@ -1,6 +1,7 @@
 package io.flaredb.client.transport;
 
 import io.flaredb.proto.connect.TlsFailure;
+import io.flaredb.proto.connect.UserBinding;
 import io.grpc.CallCredentials;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
@@ -21,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A channel keeps the identity that it started with. {@link ChannelPool} replaces the channel
  * when the identity changes, because a certificate is presented only once per connection and a
- * token only once per stream.
+ * token only once per stream. See {@link UserBinding} for why the user must stay the same.
  */
 final class IdentityInterceptor implements ClientInterceptor {
     /** The status of a request that was denied for a token or certificate that is now replaced. */
@@ -57,13 +58,26 @@ final class IdentityInterceptor implements ClientInterceptor {
     @Override
     public <Q, R> ClientCall<Q, R> interceptCall(
             MethodDescriptor<Q, R> method, CallOptions options, Channel next) {
+        if (!identity.canChange()) {
+            return next.newCall(method, options);
+        }
         CallOptions authenticated =
                 bearerToken == null ? options : options.withCallCredentials(bearerToken);
         return new SimpleForwardingClientCall<>(next.newCall(method, authenticated)) {
             @Override
             public void start(Listener<R> listener, Metadata headers) {
+                UserBinding.put(headers, identity.user());
                 super.start(
                         new SimpleForwardingClientCallListener<>(listener) {
+                            @Override
+                            public void onHeaders(Metadata response) {
+                                String user = UserBinding.userIn(response);
+                                if (user != null) {
+                                    identity.bind(user);
+                                }
+                                super.onHeaders(response);
+                            }
+
                             @Override
                             public void onClose(Status status, Metadata trailers) {
                                 super.onClose(checkDenial(status), trailers);

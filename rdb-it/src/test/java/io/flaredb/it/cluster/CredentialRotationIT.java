@@ -110,7 +110,7 @@ class CredentialRotationIT {
         assertThat(allowed.exitCode()).as(allowed.toString()).isZero();
 
         ProcessResult denied =
-                cluster.cli().run("raw", "put", "other", "v", trust, token, "-ojson");
+                cluster.cli().run("raw", "put", "other", "v", trust, token, "--output=json");
         assertThat(denied.exitCode()).as(denied.toString()).isEqualTo(7);
         assertThat(denied.stderr()).contains("\"access_denied\"");
     }

@@ -1,9 +1,11 @@
 package io.flaredb.rpc.auth;
 
+import io.flaredb.proto.connect.UserBinding;
 import io.flaredb.rpc.auth.CallerIdentity.Kind;
 import io.grpc.Attributes;
 import io.grpc.Context;
 import io.grpc.Contexts;
+import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import io.grpc.Grpc;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
@@ -40,12 +42,14 @@ public final class AccessInterceptor implements ServerInterceptor {
         MethodDescriptor<Q, R> method = call.getMethodDescriptor();
         AccessRule rule = AccessRule.of(method);
         SocketAddress address = call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR);
+        String boundUser = UserBinding.userIn(headers);
         CallerIdentity caller = CallerIdentity.ANONYMOUS.from(address);
         try {
             caller = identify(call.getAttributes(), headers).from(address);
             caller =
                     access.onBehalfOf(
                             caller, Objects.requireNonNullElse(headers.get(OnBehalfOf.HEADER), ""));
+            checkBinding(caller, boundUser);
             authorize(caller, rule, method);
         } catch (StatusException e) {
             if (rule == AccessRule.PUBLIC) {
@@ -56,9 +60,32 @@ public final class AccessInterceptor implements ServerInterceptor {
         }
         return Contexts.interceptCall(
                 Context.current().withValue(CallerIdentity.CONTEXT_KEY, caller),
-                call,
+                "".equals(boundUser) ? namingUser(call, caller) : call,
                 headers,
                 next);
+    }
+
+    private static void checkBinding(CallerIdentity caller, @Nullable String boundUser)
+            throws StatusException {
+        if (boundUser != null && !boundUser.isEmpty() && !boundUser.equals(caller.userName())) {
+            throw Status.UNAUTHENTICATED
+                    .withDescription(
+                            "the new token or certificate belongs to %s, but a client cannot change its user; create a new client"
+                                    .formatted(caller))
+                    .asException();
+        }
+    }
+
+    /** Adds the authenticated user to the response headers; see {@link UserBinding}. */
+    private static <Q, R> ServerCall<Q, R> namingUser(
+            ServerCall<Q, R> call, CallerIdentity caller) {
+        return new SimpleForwardingServerCall<>(call) {
+            @Override
+            public void sendHeaders(Metadata headers) {
+                UserBinding.put(headers, caller.userName());
+                super.sendHeaders(headers);
+            }
+        };
     }
 
     private CallerIdentity identify(Attributes transport, Metadata headers) throws StatusException {
