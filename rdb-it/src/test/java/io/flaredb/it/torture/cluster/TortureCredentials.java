@@ -6,6 +6,7 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.auth.Auth;
 import io.flaredb.client.auth.IssuedToken;
 import io.flaredb.client.auth.Permission;
+import io.flaredb.proto.tls.TlsFiles;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.testcerts.TestCertificates;
 import io.flaredb.testcerts.TestCertificates.Identity;
@@ -14,6 +15,8 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.logging.Level;
+import java.util.logging.Logger;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -25,12 +28,15 @@ import org.jspecify.annotations.Nullable;
 public final class TortureCredentials {
     private static final String USER = "workload";
 
+    /** Every client would log each reload. The field keeps the logger and its level alive. */
+    private static final Logger RELOAD_LOG = Logger.getLogger(TlsFiles.class.getName());
+
     private final TestCertificates certificates;
     private final Identity root;
     private final Identity user;
     private final List<Identity> identities = new ArrayList<>();
 
-    /** The IDs of the tokens that are not revoked, oldest first. The last one is in use. */
+    /** The IDs of the tokens that await revocation, followed by the ID of the token in use. */
     private final Deque<String> tokenIds = new ArrayDeque<>();
 
     private volatile String token = ""; // also read by the clients
@@ -41,6 +47,7 @@ public final class TortureCredentials {
     private int clients;
 
     TortureCredentials(Path directory) {
+        RELOAD_LOG.setLevel(Level.WARNING);
         certificates = new TestCertificates(directory);
         root = certificates.client("root");
         user = certificates.client(USER);
