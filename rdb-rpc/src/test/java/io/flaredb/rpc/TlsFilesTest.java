@@ -116,7 +116,7 @@ class TlsFilesTest {
                                                     directory.resolve("leaf.crt"),
                                                     directory.resolve("leaf.key"))
                                             .channelCredentials(), // trusts only the intermediate
-                                                                   // CA
+                                    // CA
                                     HealthGrpc.getCheckMethod(),
                                     HealthCheckRequest.getDefaultInstance(),
                                     DEADLINE)
