@@ -64,6 +64,9 @@
          empty when it builds FlareDB only to run it. -->
     <flaredb.checks>-Xplugin:ErrorProne -XepExcludedPaths:.*/target/generated-(test-)?sources/.* -XepDisableWarningsInGeneratedCode -Xep:NullAway:ERROR -XepOpt:NullAway:OnlyNullMarked=true -XepOpt:NullAway:JSpecifyMode=true ${errorprone.off} ${errorprone.flags}</flaredb.checks>
 
+    <!-- Only -Pdist and -Pfull build the release archive. -->
+    <flaredb.dist.skip>true</flaredb.dist.skip>
+
     <!-- Flags for every JVM that runs FlareDB or its tests. RocksDB and Netty load native code. -->
     <flaredb.jvm.flags>--enable-native-access=ALL-UNNAMED</flaredb.jvm.flags>
     <!-- Test JVMs are too short-lived to benefit from the C2 compiler. Disabling it saves a quarter of
@@ -578,10 +581,37 @@
           </execution>
         </executions>
       </plugin>
+      <plugin>
+        <groupId>org.codehaus.mojo</groupId>
+        <artifactId>exec-maven-plugin</artifactId>
+        <executions>
+          <!-- Runs before any module is compiled, so that bin/flaredb also detects an edit that is made
+               during the build. rdb-cli copies the checksum when its jar is complete. -->
+          <execution>
+            <id>source-checksum</id>
+            <inherited>false</inherited>
+            <phase>package</phase>
+            <goals>
+              <goal>exec</goal>
+            </goals>
+            <configuration>
+              <executable>${project.basedir}/scripts/source-checksum.sh</executable>
+              <outputFile>${project.build.directory}/sources.checksum</outputFile>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
     </plugins>
   </build>
 
   <profiles>
+    <profile>
+      <!-- Builds target/flaredb-VERSION-linux-ARCH.tar.gz for the platform of the build machine. -->
+      <id>dist</id>
+      <properties>
+        <flaredb.dist.skip>false</flaredb.dist.skip>
+      </properties>
+    </profile>
     <profile>
       <!-- The comparison with other systems (scripts/bench-compare.sh). It is not in the default
            build because it downloads those systems and their clients. -->
@@ -592,10 +622,11 @@
       </modules>
     </profile>
     <profile>
-      <!-- The full test tier: adds the slow whole-process tests and the comparison modules. -->
+      <!-- The full test tier: adds the slow whole-process tests, the archive and the comparison modules. -->
       <id>full</id>
       <properties>
         <flaredb.it.excludedTags>none</flaredb.it.excludedTags>
+        <flaredb.dist.skip>false</flaredb.dist.skip>
       </properties>
       <modules>
         <module>tools/compare</module>

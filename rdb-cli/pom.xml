@@ -157,6 +157,32 @@
         </configuration>
       </plugin>
       <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-resources-plugin</artifactId>
+        <executions>
+          <!-- Records which sources the jars were built from. bin/flaredb rebuilds if they differ. -->
+          <execution>
+            <id>source-checksum</id>
+            <phase>package</phase>
+            <goals>
+              <goal>copy-resources</goal>
+            </goals>
+            <configuration>
+              <resources>
+                <resource>
+                  <directory>${project.basedir}/../target</directory>
+                  <includes>
+                    <include>sources.checksum</include>
+                  </includes>
+                </resource>
+              </resources>
+              <outputDirectory>${project.build.directory}</outputDirectory>
+              <overwrite>true</overwrite>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
         <groupId>org.codehaus.mojo</groupId>
         <artifactId>exec-maven-plugin</artifactId>
         <executions>
@@ -189,6 +215,21 @@
                 <successCode>137</successCode>
               </successCodes>
               <skip>${flaredb.aot.skip}</skip>
+            </configuration>
+          </execution>
+          <execution>
+            <id>archive</id>
+            <phase>package</phase>
+            <goals>
+              <goal>exec</goal>
+            </goals>
+            <configuration>
+              <executable>${project.basedir}/../scripts/build-archive.sh</executable>
+              <arguments>
+                <argument>${project.version}</argument>
+              </arguments>
+              <toolchainJavaHomeEnvName>TOOLCHAIN_JAVA</toolchainJavaHomeEnvName>
+              <skip>${flaredb.dist.skip}</skip>
             </configuration>
           </execution>
         </executions>

@@ -129,6 +129,7 @@ redis_program() {
 }
 
 . "$root/scripts/java.sh"
+export FLAREDB_REBUILD=no # an edit during the measurement must not start a build
 find_java || exit 1
 
 # Builds the modules in $1 and their dependencies.

@@ -25,7 +25,7 @@ root=$(CDPATH='' cd -P "$(dirname "$(readlink -f "$0")")/.." && pwd)
 flaredb=$root/bin/flaredb
 readonly READY_SECONDS=60
 
-"$flaredb" --version >/dev/null # triggers the build on first use
+"$flaredb" --version >/dev/null # builds the project if necessary
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/flaredb-verify.XXXXXX")
 pd_pid=

@@ -93,6 +93,7 @@ out=$(realpath -m "$out")
 
 cd "$(dirname "$(readlink -f "$0")")/.."
 . scripts/java.sh
+export FLAREDB_REBUILD=no # an edit during the measurement must not start a build
 find_java || exit 2
 if [ -n "$build" ]; then
     (maven . -pl tools/bench,rdb-cli -am package -DskipTests)

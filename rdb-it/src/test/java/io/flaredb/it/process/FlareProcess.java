@@ -69,6 +69,8 @@ public final class FlareProcess implements AutoCloseable {
                 .removeIf(
                         name -> name.startsWith("FLAREDB_") || JVM_OPTION_VARIABLES.contains(name));
         builder.environment().put("FLAREDB_JAVA_HOME", Installation.javaHome().toString());
+        // An edit during a test run must not start a second build.
+        builder.environment().put("FLAREDB_REBUILD", "no");
         builder.environment().putAll(environment);
         builder.environment()
                 .merge(

@@ -1,0 +1,81 @@
+#!/usr/bin/env bash
+# Builds target/flaredb-VERSION-linux-ARCH.tar.gz from the jars in rdb-cli/target, for the platform
+# of this machine. `mvn package -Pdist` calls it.
+#
+#   scripts/build-archive.sh VERSION
+set -eu -o pipefail
+
+fail() {
+    echo "build-archive: $*" >&2
+    exit 1
+}
+
+[ $# = 1 ] || fail "usage: $0 VERSION"
+arch=$(uname -m)
+case $(uname -s)-$arch in
+    Linux-x86_64) netty_arch=x86_64 ;;
+    Linux-aarch64) netty_arch=aarch_64 ;;
+    *) fail "this machine is $(uname -s) $arch; the archive requires Linux on x86_64 or aarch64" ;;
+esac
+
+cd "$(dirname "$(readlink -f "$0")")/.."
+# shellcheck source=scripts/java.sh
+. scripts/java.sh
+# Maven passes the java executable of the JDK that compiled the classes.
+[ -z "${TOOLCHAIN_JAVA:-}" ] || FLAREDB_JAVA_HOME=${TOOLCHAIN_JAVA%/bin/java}
+is_to_build=yes java_home=
+find_java
+tools=$java_home/bin
+umask 022
+
+name=flaredb-$1-linux-$arch
+built=$PWD/rdb-cli/target
+work=$PWD/target/dist
+stage=$work/$name
+rm -rf "$work" target/flaredb-*.tar.gz target/flaredb-*.tar.gz.sha256
+mkdir -p "$stage/lib/logging"
+cp -R bin deploy docs README.md CHANGELOG.md SECURITY.md LICENSE NOTICE \
+    "$built/flaredb.jar" "$built/native" "$stage"
+
+# Copy only the libraries that the manifest names: target/lib also keeps those of earlier builds.
+(cd "$work" && "$tools/jar" --extract --file "$built/flaredb.jar" META-INF/MANIFEST.MF)
+libraries=$(tr -d '\r' <"$work/META-INF/MANIFEST.MF" | sed -z 's/\n //g' | sed -n 's/^Class-Path: //p')
+for library in $libraries; do
+    cp "$built/$library" "$stage/$library"
+done
+
+# Remove the native libraries of all platforms from the jars. This platform's libraries are loaded
+# from native/, so FlareDB needs no writable or executable temporary directory for them.
+for jar in "$stage"/lib/rocksdbjni-*.jar "$stage"/lib/grpc-netty-shaded-*.jar; do
+    contents=$(mktemp -d -p "$work")
+    (cd "$contents" && "$tools/jar" --extract --file "$jar")
+    find "$contents" -name "*netty*_$netty_arch.so" -exec cp -t "$stage/native" {} +
+    find "$contents" \( -name '*.so' -o -name '*.jnilib' -o -name '*.dll' \) -delete
+    "$tools/jar" --create --no-manifest --file "$jar" -C "$contents" .
+done
+
+# jdeps finds the modules that classes refer to. The others provide DNS lookups through JNDI, and
+# the diagnostic tools for operators: jcmd, Flight Recorder and remote JMX.
+modules=$("$tools/jdeps" --print-module-deps --ignore-missing-deps --multi-release "$MIN_JAVA_VERSION" \
+    "$stage/flaredb.jar" "$stage"/lib/*.jar "$stage"/lib/logging/*.jar)
+modules+=,jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent
+"$tools/jlink" --add-modules "$modules" --no-header-files --no-man-pages --output "$stage/runtime"
+
+# The ahead-of-time cache is valid only for this runtime, and for jars with these sizes and
+# modification times, which tar preserves. It must not contain machine code (adapters), because the
+# archive runs on other CPU models.
+find "$stage" -name '*.jar' -exec touch -d '1 minute ago' {} +
+(
+    cd "$stage"
+    FLAREDB_LOG_LEVEL=off FLAREDB_JAVA_OPTS="-XX:AOTCacheOutput=flaredb.aot \
+        -XX:+UnlockDiagnosticVMOptions -XX:-AOTRecordTraining -XX:-AOTAdapterCaching" \
+        bin/flaredb aot-train >"$work/training.log" 2>&1
+) || fail "the packaged program does not run; see $work/training.log"
+
+cd target
+tar --create --gzip --file "$work/archive" --directory "$work" --sort=name \
+    --owner=0 --group=0 --numeric-owner --mode=u+w,go-w,a+rX "$name"
+mv "$work/archive" "$name.tar.gz"
+sha256sum "$name.tar.gz" >"$name.tar.gz.sha256"
+rm -rf "$work"
+echo "build-archive: $PWD/$name.tar.gz ($(($(stat -c %s "$name.tar.gz") / 1000000)) MB)"

@@ -1,0 +1,9 @@
+#!/bin/sh
+# Prints a checksum of the names and contents of the files that the flaredb program is built from.
+# The build records it, and bin/flaredb compares it at every start. Modification times would miss
+# deleted files, and would differ in a copy of the checkout.
+cd "$(dirname "$0")/.." || exit
+export LC_ALL=C
+# Hidden files and backup files belong to editors.
+find pom.xml rdb-*/pom.xml rdb-*/src/main tools/bench/pom.xml tools/bench/src/main \
+    -type f ! -name '.*' ! -name '*~' -exec cksum {} + | sort | cksum
