@@ -57,9 +57,10 @@ done
 # jdeps finds the modules that classes refer to. The others provide DNS lookups through JNDI, and
 # the diagnostic tools for operators: jcmd, Flight Recorder and remote JMX.
 modules=$("$tools/jdeps" --print-module-deps --ignore-missing-deps --multi-release "$MIN_JAVA_VERSION" \
-    "$stage/flaredb.jar" "$stage"/lib/*.jar "$stage"/lib/logging/*.jar)
+    --class-path "$stage/lib/*:$stage/lib/logging/*" "$stage/flaredb.jar") || fail "jdeps failed: $modules"
 modules+=,jdk.naming.dns,jdk.jcmd,jdk.jfr,jdk.management.agent
-"$tools/jlink" --add-modules "$modules" --no-header-files --no-man-pages --output "$stage/runtime"
+"$tools/jlink" --add-modules "$modules" --strip-java-debug-attributes --no-header-files --no-man-pages \
+    --output "$stage/runtime"
 
 # The ahead-of-time cache is valid only for this runtime, and for jars with these sizes and
 # modification times, which tar preserves. It must not contain machine code (adapters), because the

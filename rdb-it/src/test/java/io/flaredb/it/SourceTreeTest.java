@@ -105,6 +105,10 @@ class SourceTreeTest {
         for (String script :
                 List.of(
                         "bin/flaredb",
+                        "scripts/source-checksum.sh",
+                        "scripts/build-archive.sh",
+                        "scripts/verify-deploy-files.sh",
+                        "scripts/verify-deploy-guide.sh",
                         "scripts/verify-core.sh",
                         "scripts/crash-loop.sh",
                         "scripts/failover.sh",
