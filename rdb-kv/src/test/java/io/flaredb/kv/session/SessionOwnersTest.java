@@ -92,7 +92,7 @@ class SessionOwnersTest extends StateMachineFixture {
         Random random = new Random(seed);
         Map<Long, DedupResult> decided = new HashMap<>();
         for (int step = 0; step < 1_500; step++) {
-            long client = step / 5 + random.nextInt(6);
+            long client = step / 5L + random.nextInt(6);
             ClientRequestId id =
                     id(random.nextBoolean() ? ALICE : NO_OWNER, client, START + client);
             DedupResult result = random.nextInt(5) == 0 ? resolve(id) : write(id);
