@@ -31,6 +31,7 @@ import io.flaredb.proto.auth.RevokeTokenRequest;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
+import io.flaredb.proto.kv.CasIncrementRequest;
 import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.KeyValue;
@@ -38,6 +39,7 @@ import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.node.ClusterInitGrpc;
 import io.flaredb.proto.node.InitClusterRequest;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
@@ -86,6 +88,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -364,6 +367,93 @@ class RpcAccessTest {
             assertThat(readTwoCodes(commands)).containsExactly(UNAUTHENTICATED, UNAUTHENTICATED);
             commands.cancel("done", null);
         }
+    }
+
+    @Test
+    void userNeitherFencesNorResolvesAnothersWriteThroughAnyNode() {
+        for (int node = 0; node < nodes.size(); node++) {
+            var alice =
+                    FlareKvGrpc.newBlockingStub(
+                            connect(node, ca.client("alice").channelCredentials()));
+            var other =
+                    FlareKvGrpc.newBlockingStub(
+                            connect(node, ca.client("admin").channelCredentials()));
+            var increment =
+                    (CasIncrementRequest) keyRequest(KvMethod.CAS_INCREMENT, "app/counter" + node);
+            var resolve =
+                    ResolveWriteRequest.newBuilder()
+                            .setRequestId(increment.getRequestId())
+                            .setKey(increment.getKey())
+                            .build();
+
+            assertThat(other.resolveWrite(resolve).hasNotApplied()).isTrue();
+            var applied = alice.casIncrement(increment);
+
+            assertThat(applied.hasIncremented()).isTrue();
+            assertThat(other.resolveWrite(resolve).hasNotApplied()).isTrue();
+            assertThat(alice.resolveWrite(resolve).getIncrement()).isEqualTo(applied);
+            assertThat(alice.casIncrement(increment)).isEqualTo(applied);
+        }
+    }
+
+    @Test
+    void timestampRateLimitAppliesToEachUserThroughAnyNode() {
+        var largest = GetTsoRequest.newBuilder().setCount(262_144).build();
+        for (int node = 0; node < nodes.size(); node++) {
+            var flood =
+                    PlacementDriverGrpc.newBlockingV2Stub(
+                                    connect(node, ca.client("guest").channelCredentials()))
+                            .streamTso();
+
+            assertThatThrownBy(
+                            () -> {
+                                for (int round = 0; round < 500; round++) {
+                                    for (int i = 0; i < 100; i++) {
+                                        flood.write(largest);
+                                    }
+                                    for (int i = 0; i < 100; i++) {
+                                        assertThat(flood.read()).isNotNull();
+                                    }
+                                }
+                            })
+                    .hasMessageContaining("this user's requests exceed");
+            assertThat(
+                            call(
+                                    connect(node, ca.client("alice").channelCredentials()),
+                                    PlacementDriverGrpc.getGetTsoMethod().getFullMethodName(),
+                                    largest))
+                    .isEqualTo(OK);
+        }
+    }
+
+    @Test
+    void oneUserCannotOccupyAllForwardedCalls() throws Exception {
+        String leader =
+                PlacementDriverGrpc.newBlockingStub(root)
+                        .getClusterInfo(GetClusterInfoRequest.getDefaultInstance())
+                        .getMembers(0)
+                        .getAddress();
+        int follower = leader.equals(addresses.getFirst().toString()) ? 1 : 0;
+        var one = GetTsoRequest.newBuilder().setCount(1).build();
+        String getTso = PlacementDriverGrpc.getGetTsoMethod().getFullMethodName();
+        Channel guest = connect(follower, ca.client("guest").channelCredentials());
+        var streams =
+                Stream.generate(PlacementDriverGrpc.newBlockingV2Stub(guest)::streamTso)
+                        .limit(1_024)
+                        .toList();
+        try {
+            streams.getLast().write(one);
+            assertThatThrownBy(streams.getLast()::read).hasMessageContaining("RESOURCE_EXHAUSTED");
+            assertThat(
+                            call(
+                                    connect(follower, ca.client("alice").channelCredentials()),
+                                    getTso,
+                                    one))
+                    .isEqualTo(OK);
+        } finally {
+            streams.forEach(stream -> stream.cancel("done", null));
+        }
+        eventually(() -> assertThat(call(guest, getTso, one)).isEqualTo(OK));
     }
 
     private static List<Status.Code> readTwoCodes(

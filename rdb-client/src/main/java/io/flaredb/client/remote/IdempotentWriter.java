@@ -50,6 +50,11 @@ final class IdempotentWriter {
         this.retry = retry;
     }
 
+    /** Returns a writer that shares no session with this one. */
+    IdempotentWriter withOwnSessions() {
+        return new IdempotentWriter(locator, stores, leaderSender, retry);
+    }
+
     /**
      * Implements {@link KvSender#write}.
      *

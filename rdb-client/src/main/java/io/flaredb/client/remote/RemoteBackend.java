@@ -97,6 +97,11 @@ public final class RemoteBackend implements Backend {
         return new RemoteKvSender(kv.reader(), kv.writer(), callerId);
     }
 
+    /** Returns a sender whose writes share no session with those of any other sender. */
+    public KvSender kvWithOwnSessions() {
+        return new RemoteKvSender(kv.reader(), kv.writer().withOwnSessions(), null);
+    }
+
     /** Restricts this backend to one cluster. Call it before the first operation. */
     public void bindTo(long clusterId) {
         placement.pinClusterId(clusterId);

@@ -1,5 +1,7 @@
 package io.flaredb.pd.server;
 
+import com.google.common.collect.HashMultiset;
+import com.google.common.collect.Multiset;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.connect.PdRedirect;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
@@ -33,11 +35,15 @@ import org.jspecify.annotations.Nullable;
 final class LeaderForwarder {
     static final int MAX_CALLS = 1_024;
 
+    /** Keeps one user's open timestamp streams from blocking the calls of the others. */
+    static final int MAX_CALLS_PER_USER = MAX_CALLS / 2;
+
     private final Supplier<String> leaderAddress;
     private final ChannelCredentials credentials;
 
     // The lock of this object guards the following fields.
     private final Set<CallRelay<?, ?>> relays = new HashSet<>();
+    private final Multiset<String> callsByUser = HashMultiset.create();
     private @Nullable ManagedChannel channel;
     private String channelAddress = "";
     private boolean closed;
@@ -80,13 +86,15 @@ final class LeaderForwarder {
 
     private synchronized <Q, R> ServerCall.Listener<Q> forward(
             MethodDescriptor<Q, R> method, ServerCall<Q, R> call, String leader) {
-        if (closed || relays.size() >= MAX_CALLS) {
+        String user = CallerIdentity.current().userName();
+        boolean isUserAtLimit = !user.isEmpty() && callsByUser.count(user) >= MAX_CALLS_PER_USER;
+        if (closed || isUserAtLimit || relays.size() >= MAX_CALLS) {
             call.close(
                     closed
                             ? PlacementDriverService.SHUTTING_DOWN
                             : Status.RESOURCE_EXHAUSTED.withDescription(
                                     "the server is forwarding %d calls; retry later, or call the leader at %s"
-                                            .formatted(MAX_CALLS, leader)),
+                                            .formatted(relays.size(), leader)),
                     new Metadata());
             return new ServerCall.Listener<>() {};
         }
@@ -94,14 +102,18 @@ final class LeaderForwarder {
         ClientCall<Q, R> upstream =
                 OnBehalfOf.caller(CallerIdentity.current())
                         .interceptCall(method, CallOptions.DEFAULT, channelTo(leader));
-        CallRelay<Q, R> relay = new CallRelay<>(call, upstream, leader, this::remove);
+        CallRelay<Q, R> relay =
+                new CallRelay<>(call, upstream, leader, ended -> remove(ended, user));
         relays.add(relay);
+        callsByUser.add(user);
         relay.start();
         return relay;
     }
 
-    private synchronized void remove(CallRelay<?, ?> relay) {
-        relays.remove(relay);
+    private synchronized void remove(CallRelay<?, ?> relay, String user) {
+        if (relays.remove(relay)) {
+            callsByUser.remove(user);
+        }
     }
 
     private ManagedChannel channelTo(String leader) {

@@ -1,5 +1,8 @@
 package io.flaredb.server.proxy;
 
+import com.google.common.cache.CacheBuilder;
+import com.google.common.cache.CacheLoader;
+import com.google.common.cache.LoadingCache;
 import com.google.protobuf.Message;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.CorruptionException;
@@ -62,12 +65,20 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     private static final long MAX_IN_FLIGHT_BYTES =
             Math.min(64L << 20, Runtime.getRuntime().maxMemory() / 16);
 
+    private static final int MAX_WRITERS = 1_024;
     private static final Duration STOP_GRACE = Duration.ofSeconds(2);
     private static final long POLL_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
     private static final String SHUTTING_DOWN = "the store is shutting down; use another node";
 
     private final Timer timer = new Timer("proxy-timer");
     private final RemoteBackend cluster;
+
+    /**
+     * Assigns request IDs, by caller name. With shared sessions, one user could make the proxy
+     * replace the sessions of the others.
+     */
+    private final LoadingCache<String, KvSender> writers;
+
     private final RequestMemoryBudget budget;
     private final int maxResponseBytes;
     private volatile long clusterId;
@@ -98,6 +109,10 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                         new ClientIdentity(credentials, null),
                         ClientMetrics.NONE,
                         timer);
+        this.writers =
+                CacheBuilder.newBuilder()
+                        .maximumSize(MAX_WRITERS)
+                        .build(CacheLoader.from(cluster::kvWithOwnSessions));
         this.budget = new RequestMemoryBudget(maxInFlightBytes);
         this.maxResponseBytes = maxResponseBytes;
     }
@@ -171,7 +186,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         // Requests share route lookups and streams, which must not end with this caller's call.
         Context callerContext = Context.ROOT.attach();
         try {
-            KvSender sender = senderFor(method, request);
+            KvSender sender = senderFor(method, request, caller);
             if (caller.kind() == CallerIdentity.Kind.USER) {
                 sender = new OnBehalfOfSender(caller.name(), sender);
             }
@@ -181,13 +196,15 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         }
     }
 
-    private <Q> KvSender senderFor(KvMethod<Q, ?> method, Q request) {
+    private <Q> KvSender senderFor(KvMethod<Q, ?> method, Q request, CallerIdentity caller) {
         return switch (method.kind()) {
             case READ ->
                     method.context(request).getStaleRead() ? cluster.kv().stale() : cluster.kv();
             case WRITE -> {
                 RequestId id = RequestFields.requestId(request);
-                yield id.equals(RequestId.getDefaultInstance()) ? cluster.kv() : cluster.kv(id);
+                yield id.equals(RequestId.getDefaultInstance())
+                        ? writers.getUnchecked(caller.name())
+                        : cluster.kv(id);
             }
             case RESOLVE -> cluster.kv();
         };
