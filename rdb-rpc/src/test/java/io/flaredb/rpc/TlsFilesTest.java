@@ -115,8 +115,7 @@ class TlsFilesTest {
                                                     directory.resolve("ca.crt"),
                                                     directory.resolve("leaf.crt"),
                                                     directory.resolve("leaf.key"))
-                                            .channelCredentials(), // trusts only the intermediate
-                                    // CA
+                                            .channelCredentials(),
                                     HealthGrpc.getCheckMethod(),
                                     HealthCheckRequest.getDefaultInstance(),
                                     DEADLINE)
