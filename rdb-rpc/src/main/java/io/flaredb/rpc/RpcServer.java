@@ -4,8 +4,8 @@ import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessInterceptor;
 import io.flaredb.rpc.auth.AuditInterceptor;
 import io.flaredb.rpc.auth.CallRejector;
+import io.flaredb.rpc.auth.MessageAccessInterceptor;
 import io.flaredb.rpc.auth.PeerCertificate;
-import io.flaredb.rpc.auth.StreamAccessInterceptor;
 import io.flaredb.rpc.monitor.RpcMetrics;
 import io.grpc.BindableService;
 import io.grpc.Codec;
@@ -299,7 +299,8 @@ public final class RpcServer implements AutoCloseable {
                 ServerInterceptors.intercept(service, new AuditInterceptor(access.audit()));
         ServerServiceDefinition checked =
                 access.isEnabled()
-                        ? ServerInterceptors.intercept(audited, new StreamAccessInterceptor(access))
+                        ? ServerInterceptors.intercept(
+                                audited, new MessageAccessInterceptor(access))
                         : audited;
         return DecodingCallHandler.bind(() -> checked, maxBytes);
     }

@@ -50,7 +50,7 @@ public final class AccessInterceptor implements ServerInterceptor {
                     access.onBehalfOf(
                             caller, Objects.requireNonNullElse(headers.get(OnBehalfOf.HEADER), ""));
             checkBinding(caller, boundUser);
-            authorize(caller, rule, method);
+            authorize(access, caller, rule, method);
         } catch (StatusException e) {
             if (rule == AccessRule.PUBLIC) {
                 return next.startCall(call, headers); // as an anonymous caller
@@ -100,8 +100,12 @@ public final class AccessInterceptor implements ServerInterceptor {
         return access.identify(peer, headers.get(AUTHORIZATION));
     }
 
-    private void authorize(
-            CallerIdentity caller, @Nullable AccessRule rule, MethodDescriptor<?, ?> method)
+    /** Checks a caller against a method's rule under the current policy. */
+    static void authorize(
+            AccessControl access,
+            CallerIdentity caller,
+            @Nullable AccessRule rule,
+            MethodDescriptor<?, ?> method)
             throws StatusException {
         Privileges privileges = access.privilegesOf(caller);
         String problem =

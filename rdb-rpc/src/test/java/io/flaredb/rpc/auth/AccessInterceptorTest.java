@@ -9,7 +9,10 @@ import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.CreateTokenRequest;
 import io.flaredb.proto.auth.CreateTokenResponse;
+import io.flaredb.proto.auth.Grant;
+import io.flaredb.proto.auth.Permission;
 import io.flaredb.proto.auth.RevokeTokenRequest;
+import io.flaredb.proto.auth.Role;
 import io.flaredb.proto.auth.User;
 import io.flaredb.proto.auth.WhoAmIRequest;
 import io.flaredb.proto.auth.WhoAmIResponse;
@@ -23,7 +26,9 @@ import io.flaredb.testcerts.TestCertificates;
 import io.grpc.BindableService;
 import io.grpc.CallOptions;
 import io.grpc.ChannelCredentials;
+import io.grpc.ClientCall;
 import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
@@ -40,6 +45,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
@@ -133,6 +139,66 @@ class AccessInterceptorTest {
                         .build());
         access.update(AccessPolicy.newBuilder().setRevision(1).build());
         assertThat(whoAmI(alice)).isEqualTo("alice");
+    }
+
+    @Test
+    void deniesUnaryCallWhoseRequestArrivesAfterARevocation() {
+        assertThat(createTokenAcrossRevocation(false)).isEqualTo(Status.Code.PERMISSION_DENIED);
+        assertThat(lines()).singleElement().asString().startsWith("event=denied user=alice");
+    }
+
+    @Test
+    void deniesUnaryCallWhoseHalfCloseArrivesAfterARevocation() {
+        assertThat(createTokenAcrossRevocation(true)).isEqualTo(Status.Code.PERMISSION_DENIED);
+    }
+
+    /** Opens CreateToken as an administrator, and completes it after the role is revoked. */
+    private Status.Code createTokenAcrossRevocation(boolean sendsRequestFirst) {
+        var policy =
+                AccessPolicy.newBuilder()
+                        .setRevision(1)
+                        .addRoles(
+                                Role.newBuilder()
+                                        .setName("admin")
+                                        .addGrants(
+                                                Grant.newBuilder()
+                                                        .setPermission(
+                                                                Permission.PERMISSION_ADMIN)))
+                        .addUsers(User.newBuilder().setName("alice").addRoles("admin"));
+        access.update(policy.build());
+        ManagedChannel alice = connect(ca.client("alice").channelCredentials());
+        whoAmI(alice); // connects, so that the server receives the following calls in order
+        // A client flushes the headers and messages of a streaming call immediately.
+        var call =
+                alice.newCall(
+                        AuthGrpc.getCreateTokenMethod().toBuilder()
+                                .setType(MethodDescriptor.MethodType.BIDI_STREAMING)
+                                .build(),
+                        CallOptions.DEFAULT);
+        CompletableFuture<Status.Code> result = new CompletableFuture<>();
+        call.start(
+                new ClientCall.Listener<>() {
+                    @Override
+                    public void onClose(Status status, Metadata trailers) {
+                        result.complete(status.getCode());
+                    }
+                },
+                new Metadata());
+        call.request(1);
+        if (sendsRequestFirst) {
+            call.sendMessage(CreateTokenRequest.getDefaultInstance());
+        }
+        whoAmI(alice);
+        assertThat(result).isNotDone();
+
+        policy.setRevision(2).getUsersBuilder(0).clearRoles();
+        access.update(policy.build());
+
+        if (!sendsRequestFirst) {
+            call.sendMessage(CreateTokenRequest.getDefaultInstance());
+        }
+        call.halfClose();
+        return result.join();
     }
 
     @Test

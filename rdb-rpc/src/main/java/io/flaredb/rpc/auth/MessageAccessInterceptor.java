@@ -2,47 +2,53 @@ package io.flaredb.rpc.auth;
 
 import io.grpc.ForwardingServerCallListener;
 import io.grpc.Metadata;
-import io.grpc.MethodDescriptor;
 import io.grpc.ServerCall;
 import io.grpc.ServerCallHandler;
 import io.grpc.ServerInterceptor;
 import io.grpc.Status;
 import io.grpc.StatusException;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Closes a user's stream at its first request after the user's token has expired or has been
- * revoked, or the user has been deleted. The service sees a cancellation. Key-value streams are
- * exempt, because the store checks each of their commands.
+ * Repeats the check of a call's {@link AccessRule} for each request, because a client can send a
+ * request long after the headers. A unary call is also checked at its half-close, which starts its
+ * execution. A denial closes the call, and the service sees a cancellation. Key-value calls are
+ * exempt, because the store checks each command when it executes it.
  *
  * <p>The intercepted call must allow {@code close} while the service is sending. Thread-safe.
  */
-public final class StreamAccessInterceptor implements ServerInterceptor {
+public final class MessageAccessInterceptor implements ServerInterceptor {
     private final AccessControl access;
 
-    public StreamAccessInterceptor(AccessControl access) {
+    public MessageAccessInterceptor(AccessControl access) {
         this.access = access;
     }
 
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
-        MethodDescriptor<Q, R> method = call.getMethodDescriptor();
+        AccessRule rule = AccessRule.of(call.getMethodDescriptor());
         ServerCall.Listener<Q> service = next.startCall(call, headers);
-        return method.getType().clientSendsOneMessage() || AccessRule.of(method) == AccessRule.KEYS
+        return rule == AccessRule.PUBLIC || rule == AccessRule.KEYS
                 ? service
-                : new CheckingListener<>(call, CallerIdentity.current(), service);
+                : new CheckingListener<>(call, rule, CallerIdentity.current(), service);
     }
 
     /** Runs on the connection's event loop. */
     private final class CheckingListener<Q> extends ForwardingServerCallListener<Q> {
         private final ServerCall<Q, ?> call;
+        private final @Nullable AccessRule rule;
         private final CallerIdentity caller;
         private ServerCall.Listener<Q> service;
         private boolean denied;
 
         CheckingListener(
-                ServerCall<Q, ?> call, CallerIdentity caller, ServerCall.Listener<Q> service) {
+                ServerCall<Q, ?> call,
+                @Nullable AccessRule rule,
+                CallerIdentity caller,
+                ServerCall.Listener<Q> service) {
             this.call = call;
+            this.rule = rule;
             this.caller = caller;
             this.service = service;
         }
@@ -54,16 +60,28 @@ public final class StreamAccessInterceptor implements ServerInterceptor {
 
         @Override
         public void onMessage(Q request) {
-            if (denied) {
-                return;
+            if (authorize()) {
+                service.onMessage(request);
             }
-            try {
-                var _ = access.privilegesOf(caller);
-            } catch (StatusException e) {
-                deny(e.getStatus());
-                return;
+        }
+
+        @Override
+        public void onHalfClose() {
+            if (!call.getMethodDescriptor().getType().clientSendsOneMessage() || authorize()) {
+                service.onHalfClose();
             }
-            service.onMessage(request);
+        }
+
+        /** Returns whether the call may continue, and otherwise closes it. */
+        private boolean authorize() {
+            if (!denied) {
+                try {
+                    AccessInterceptor.authorize(access, caller, rule, call.getMethodDescriptor());
+                } catch (StatusException e) {
+                    deny(e.getStatus());
+                }
+            }
+            return !denied;
         }
 
         private void deny(Status status) {
