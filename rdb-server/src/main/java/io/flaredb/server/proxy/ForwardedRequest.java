@@ -8,7 +8,10 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.operation.BatchWriter;
 import io.flaredb.client.operation.Page;
 import io.flaredb.client.operation.RangeDeleter;
@@ -45,6 +48,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.ToIntFunction;
@@ -125,19 +129,37 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageAllowance allowance)
     }
 
     private CompletableFuture<ResolveWriteResponse> resolve(ResolveWriteRequest request) {
+        AtomicInteger attempts = new AtomicInteger();
         return kv.read(
-                KvMethod.RESOLVE_WRITE,
-                toBytes(request.getKey()),
-                region -> {
-                    // Any region but the write's own would report that it was not applied.
-                    if (!request.hasKey() && !region.range().equals(KeyRange.ALL)) {
-                        throw new InvalidRequestException(
-                                "key is missing, and the cluster has several regions; set it to one of the write's keys");
-                    }
-                    return request.toBuilder().setContext(region.context()).build();
-                },
-                (_, response) -> response,
-                deadline);
+                        KvMethod.RESOLVE_WRITE,
+                        toBytes(request.getKey()),
+                        region -> {
+                            // Any region but the write's own would report that it was not applied.
+                            if (!request.hasKey() && !region.range().equals(KeyRange.ALL)) {
+                                throw new InvalidRequestException(
+                                        "key is missing, and the cluster has several regions; set it to one of the write's keys");
+                            }
+                            attempts.incrementAndGet();
+                            return request.toBuilder().setContext(region.context()).build();
+                        },
+                        (_, response) -> response,
+                        deadline)
+                .exceptionallyCompose(error ->
+                        CompletableFuture.failedFuture(
+                                resolveFailure(Futures.unwrap(error), attempts.get())));
+    }
+
+    /**
+     * Replaces a denial if an earlier attempt may have fenced the write. The proxy reports the
+     * replacement as an unknown outcome. A failed handshake can also end the route lookup that
+     * follows the first attempt.
+     */
+    private static Throwable resolveFailure(Throwable cause, int attempts) {
+        return cause instanceof AccessDeniedException denied
+                        && (attempts > 1
+                                || denied.reason() == AccessDeniedException.Reason.TLS_HANDSHAKE)
+                ? new UnavailableException(String.valueOf(denied.getMessage()), denied)
+                : cause;
     }
 
     private CompletableFuture<RawScanResponse> rawScan(RawScanRequest scan) {
