@@ -108,8 +108,16 @@ public final class CertificateAuthority {
      * @throws IllegalArgumentException if a host is invalid
      */
     public CertifiedKey issueNode(List<String> hosts, Validity validity) {
+        return issueNode(NODE_NAME, hosts, validity);
+    }
+
+    /**
+     * Issues a certificate like {@link #issueNode(List, Validity)}, with another common name. It
+     * identifies a node only if the cluster lists one of its names as a node name.
+     */
+    public CertifiedKey issueNode(String commonName, List<String> hosts, Validity validity) {
         return issue(
-                NODE_NAME,
+                commonName,
                 hosts.stream().distinct().map(CertificateAuthority::hostName).toList(),
                 validity,
                 KeyPurposeId.id_kp_serverAuth,

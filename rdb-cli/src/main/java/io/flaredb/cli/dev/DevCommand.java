@@ -18,7 +18,6 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
-import io.flaredb.proto.tls.TlsFiles;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
@@ -237,10 +236,10 @@ public final class DevCommand extends DaemonCommand {
 
     /** With TLS, this process authenticates with the node certificate. */
     private FlareDbOptions connectionOfInit() {
-        TlsFiles files = security.files();
-        return files == null
+        var credentials = security.channelCredentials();
+        return credentials == null
                 ? FlareDbOptions.defaults()
-                : FlareDbOptions.defaults().withCredentials(files.channelCredentials());
+                : FlareDbOptions.defaults().withCredentials(credentials);
     }
 
     private List<String> nodeArguments(List<ServerAddress> addresses) {

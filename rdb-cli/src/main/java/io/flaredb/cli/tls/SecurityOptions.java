@@ -8,6 +8,7 @@ import io.flaredb.proto.tls.TlsFiles;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.AccessControl;
+import io.grpc.ChannelCredentials;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -132,6 +133,15 @@ public final class SecurityOptions {
         return files;
     }
 
+    /** Returns the credentials for connections to nodes, or null without TLS. */
+    public @Nullable ChannelCredentials channelCredentials() {
+        return files == null ? null : channelCredentials(files);
+    }
+
+    private ChannelCredentials channelCredentials(TlsFiles loaded) {
+        return loaded.nodeChannelCredentials(accessControl::isNode);
+    }
+
     /**
      * Adds the credentials and the access control to an environment, or warns about their absence.
      */
@@ -139,7 +149,7 @@ public final class SecurityOptions {
         if (files != null) {
             return environment
                     .withAccessControl(accessControl)
-                    .withCredentials(files.serverCredentials(), files.channelCredentials());
+                    .withCredentials(files.serverCredentials(), channelCredentials(files));
         }
         if (!exposed.isEmpty()) {
             LOG.warn(

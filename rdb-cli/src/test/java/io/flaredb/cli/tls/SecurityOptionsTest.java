@@ -6,9 +6,19 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
+import io.flaredb.proto.connect.ConnectFailures;
+import io.flaredb.proto.connect.TlsFailure;
 import io.flaredb.proto.tls.TlsFiles;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.testcerts.TestCertificates;
 import io.flaredb.testcerts.TestCertificates.Identity;
+import io.grpc.ChannelCredentials;
+import io.grpc.Status;
+import io.grpc.health.v1.HealthCheckRequest;
+import io.grpc.health.v1.HealthGrpc;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -22,6 +32,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import picocli.CommandLine;
+import picocli.CommandLine.Mixin;
 
 class SecurityOptionsTest {
     private final Path data;
@@ -132,6 +144,27 @@ class SecurityOptionsTest {
     }
 
     @Test
+    void nodeConnectsOnlyToServersWithANodeCertificate() {
+        Identity web = certificates.server("web");
+        ChannelCredentials node = nodeCredentials();
+
+        Status rejected = call(web, node);
+
+        assertThat(TlsFailure.of(rejected)).isEqualTo(TlsFailure.SERVER_NOT_A_NODE);
+        assertThat(ConnectFailures.describe(rejected))
+                .contains("is not a node certificate", "'CN=web'", "--tls-node-names");
+        assertThat(call(certificates.node(), node).isOk()).isTrue();
+        assertThat(call(web, nodeCredentials("--tls-node-names=web")).isOk()).isTrue();
+        assertThat(call(web, nodeCredentials("--tls-node-names=localhost")).isOk()).isTrue();
+        assertThat(TlsFailure.of(call(certificates.foreign().node(), node)))
+                .isEqualTo(TlsFailure.SERVER_NOT_TRUSTED);
+        assertThat(TlsFailure.of(call(certificates.node(List.of("db1")), node)))
+                .isEqualTo(TlsFailure.WRONG_HOST);
+        // A client does not know the node names.
+        assertThat(call(web, certificates.anonymous()).isOk()).isTrue();
+    }
+
+    @Test
     void keepsTheWorkingCertificateIfItsReplacementIsForAnotherHost() throws Exception {
         Identity node = certificates.node(List.of("*.example.com"));
         X509Certificate working = node.certificate();
@@ -180,6 +213,35 @@ class SecurityOptionsTest {
         assertThat(CertificateMonitor.expiryWarning(daily, now)).isNull();
         assertThat(CertificateMonitor.expiryWarning(daily, now.plus(Duration.ofDays(2))))
                 .contains("expired at");
+    }
+
+    /** Returns the credentials with which a new node opens connections. */
+    private ChannelCredentials nodeCredentials(String... flags) {
+        String[] arguments = concat(certificates.node().flags(), flags).toArray(String[]::new);
+        SecurityOptions options = CommandLine.populateCommand(new NodeFlags(), arguments).security;
+        options.check(List.of(), List.of());
+        return options.applyTo(ServerEnvironment.DEFAULT).channelCredentials();
+    }
+
+    private static final class NodeFlags {
+        @Mixin SecurityOptions security = new SecurityOptions();
+    }
+
+    private static Status call(Identity identity, ChannelCredentials client) {
+        try (RpcServer server =
+                RpcServer.start(
+                        HostAndPort.parse("127.0.0.1:0"),
+                        identity.serverCredentials(),
+                        List.of(),
+                        InProcessDaemon.DEADLINE)) {
+            return OneShotCall.start(
+                            server.address(),
+                            client,
+                            HealthGrpc.getCheckMethod(),
+                            HealthCheckRequest.getDefaultInstance(),
+                            InProcessDaemon.DEADLINE)
+                    .status();
+        }
     }
 
     private void assertRejected(String message, List<String> flags) {

@@ -1,5 +1,6 @@
 package io.flaredb.proto.connect;
 
+import io.flaredb.proto.tls.NotANodeException;
 import io.grpc.Status;
 import java.net.ConnectException;
 import java.net.UnknownHostException;
@@ -14,12 +15,10 @@ public final class ConnectFailures {
 
     /** Returns the reason, or null if the status is not a recognized connection failure. */
     public static @Nullable String describe(Status status) {
-        TlsFailure tls = TlsFailure.of(status);
-        if (tls != null) {
-            return tls.description();
-        }
-
         for (Throwable t = status.getCause(); t != null; t = t.getCause()) {
+            if (t instanceof NotANodeException) {
+                return t.getMessage(); // names the certificate's subject
+            }
             if (t instanceof UnknownHostException) {
                 return UNKNOWN_HOST;
             }
@@ -33,6 +32,7 @@ public final class ConnectFailures {
                 }
             }
         }
-        return null;
+        TlsFailure tls = TlsFailure.of(status);
+        return tls == null ? null : tls.description();
     }
 }

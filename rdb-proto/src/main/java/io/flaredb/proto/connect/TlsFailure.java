@@ -1,5 +1,6 @@
 package io.flaredb.proto.connect;
 
+import io.flaredb.proto.tls.NotANodeException;
 import io.grpc.Status;
 import java.security.cert.CertificateException;
 import java.security.cert.CertificateExpiredException;
@@ -24,6 +25,8 @@ public enum TlsFailure {
             "the server's certificate has expired or is not valid yet; renew it, or check the clocks"),
     WRONG_HOST(
             "the server's certificate is not valid for this host; connect to a name or IP address that it lists"),
+    SERVER_NOT_A_NODE(
+            "the server's certificate is not a node certificate; check the address and --tls-node-names"),
     CLIENT_EXPIRED(
             "the server rejected the client certificate, which has expired or is not valid yet; renew it, or check the clocks"),
     CLIENT_NOT_TRUSTED(
@@ -68,6 +71,9 @@ public enum TlsFailure {
         if (cause instanceof CertificateExpiredException
                 || cause instanceof CertificateNotYetValidException) {
             return SERVER_EXPIRED;
+        }
+        if (cause instanceof NotANodeException) {
+            return SERVER_NOT_A_NODE;
         }
         if (cause instanceof CertificateException) {
             return message.startsWith("no subject alternative")

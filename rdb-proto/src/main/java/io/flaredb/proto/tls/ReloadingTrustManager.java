@@ -11,10 +11,14 @@ import javax.net.ssl.X509ExtendedTrustManager;
 final class ReloadingTrustManager extends X509ExtendedTrustManager {
     private final TlsFiles files;
     private final Predicate<X509Certificate> isOwn;
+    private final Predicate<X509Certificate> isNode;
 
-    ReloadingTrustManager(TlsFiles files, Predicate<X509Certificate> isOwn) {
+    /** Creates a manager that rejects a trusted server unless {@code isNode} accepts it. */
+    ReloadingTrustManager(
+            TlsFiles files, Predicate<X509Certificate> isOwn, Predicate<X509Certificate> isNode) {
         this.files = files;
         this.isOwn = isOwn;
+        this.isNode = isNode;
     }
 
     TlsFiles files() {
@@ -33,18 +37,21 @@ final class ReloadingTrustManager extends X509ExtendedTrustManager {
         } else {
             delegate().checkServerTrusted(chain, authType, engine);
         }
+        requireNode(chain[0]);
     }
 
     @Override
     public void checkServerTrusted(X509Certificate[] chain, String authType, Socket socket)
             throws CertificateException {
         delegate().checkServerTrusted(chain, authType, socket);
+        requireNode(chain[0]);
     }
 
     @Override
     public void checkServerTrusted(X509Certificate[] chain, String authType)
             throws CertificateException {
         delegate().checkServerTrusted(chain, authType);
+        requireNode(chain[0]);
     }
 
     @Override
@@ -72,6 +79,12 @@ final class ReloadingTrustManager extends X509ExtendedTrustManager {
     @Override
     public X509Certificate[] getAcceptedIssuers() {
         return new X509Certificate[0];
+    }
+
+    private void requireNode(X509Certificate server) throws NotANodeException {
+        if (!isNode.test(server)) {
+            throw new NotANodeException(server);
+        }
     }
 
     private X509ExtendedTrustManager delegate() {

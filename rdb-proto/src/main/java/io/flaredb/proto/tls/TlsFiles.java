@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManager;
@@ -34,7 +35,7 @@ public final class TlsFiles {
     private final Consumer<TlsMaterial> check;
     private final ReloadingKeyManager keyManager = new ReloadingKeyManager(this::reload);
     private final ReloadingTrustManager trustManager =
-            new ReloadingTrustManager(this, keyManager::hasPresented);
+            new ReloadingTrustManager(this, keyManager::hasPresented, server -> true);
     private final AtomicLong reloads = new AtomicLong();
     private final AtomicLong failedReloads = new AtomicLong();
     private volatile TlsMaterial current;
@@ -92,8 +93,23 @@ public final class TlsFiles {
      * Returns credentials that verify the server and its host name, and present the certificate.
      */
     public ChannelCredentials channelCredentials() {
+        return credentialsWith(trustManager);
+    }
+
+    /**
+     * Returns credentials for a node's connections to other nodes. In addition to the checks of
+     * {@link #channelCredentials}, the handshake fails with {@link NotANodeException} unless the
+     * server has a node certificate.
+     *
+     * @param isNode returns whether a trusted certificate identifies a node; must be thread-safe
+     */
+    public ChannelCredentials nodeChannelCredentials(Predicate<X509Certificate> isNode) {
+        return credentialsWith(new ReloadingTrustManager(this, keyManager::hasPresented, isNode));
+    }
+
+    private ChannelCredentials credentialsWith(TrustManager verifier) {
         TlsChannelCredentials.Builder builder =
-                TlsChannelCredentials.newBuilder().trustManager(trustManager);
+                TlsChannelCredentials.newBuilder().trustManager(verifier);
         if (!current.chain().isEmpty()) {
             builder.keyManager(keyManager);
         }

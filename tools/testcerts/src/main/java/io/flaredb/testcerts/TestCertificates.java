@@ -93,6 +93,11 @@ public final class TestCertificates {
         return issue(CertificateAuthority.NODE_NAME, hosts, LIFETIME);
     }
 
+    /** Issues a server certificate with this common name for localhost, 127.0.0.1 and ::1. */
+    public Identity server(String commonName) {
+        return issue(commonName, LOOPBACK, LIFETIME);
+    }
+
     public Identity client(String user) {
         return client(user, LIFETIME);
     }
@@ -127,7 +132,7 @@ public final class TestCertificates {
         CertifiedKey key =
                 identity.hosts().isEmpty()
                         ? newest.issueClient(identity.name(), validity)
-                        : newest.issueNode(identity.hosts(), validity);
+                        : newest.issueNode(identity.name(), identity.hosts(), validity);
         try {
             key.write(identity.cert(), identity.key());
         } catch (IOException e) {
