@@ -339,6 +339,27 @@ class RpcAccessTest {
         assertThat(reads).containsExactlyInAnyOrder(OK, PERMISSION_DENIED);
     }
 
+    /** Each node in turn retains a revoked token. Only the calls that it forwards are denied. */
+    @Test
+    void nextHopChecksTheTokenOfAForwardedCall() {
+        List<Status.Code> reads = new ArrayList<>();
+        List<Status.Code> pdCalls = new ArrayList<>();
+        for (int node = 0; node < nodes.size(); node++) {
+            AccessControl access = accessControls.get(node);
+            String token = createToken("admin", 0);
+            AccessPolicy stale = access.policy();
+            revoke(token);
+            access.update(stale.toBuilder().setRevision(access.policy().getRevision() + 1).build());
+            Channel channel = withToken(connect(node, ca.anonymous()), token);
+
+            reads.add(call(channel, FlareKvGrpc.getRawGetMethod().getFullMethodName()));
+            pdCalls.add(call(channel, AuthGrpc.getGetPolicyMethod().getFullMethodName()));
+            createToken("guest", 0); // The cluster's revision catches up.
+        }
+        assertThat(pdCalls).containsExactlyInAnyOrder(OK, UNAUTHENTICATED);
+        assertThat(reads).containsExactlyInAnyOrder(OK, PERMISSION_DENIED);
+    }
+
     @Test
     void revocationTakesEffectOnOpenStreams() throws Exception {
         for (int node = 0; node < nodes.size(); node++) {

@@ -151,9 +151,11 @@ public final class AccessControl {
      * Returns the identity under which a request runs.
      *
      * @param user the user that the request names as its origin; empty if it names none
+     * @param tokenId the ID of the token that this user presented; empty if there was none
      * @throws StatusException if a caller that is not a node names a user
      */
-    public CallerIdentity onBehalfOf(CallerIdentity sender, String user) throws StatusException {
+    public CallerIdentity onBehalfOf(CallerIdentity sender, String user, String tokenId)
+            throws StatusException {
         if (user.isEmpty() || !enabled) {
             return sender;
         }
@@ -163,7 +165,7 @@ public final class AccessControl {
                             sender + " cannot send a request on behalf of a user; only a node can")
                     .asException();
         }
-        return new CallerIdentity(Kind.USER, user, "", true, sender.address());
+        return new CallerIdentity(Kind.USER, user, tokenId, true, sender.address());
     }
 
     /**
@@ -187,7 +189,7 @@ public final class AccessControl {
     private Privileges privilegesOfUser(CallerIdentity caller) throws StatusException {
         PolicyIndex current = index;
         if (!caller.tokenId().isEmpty()) {
-            checkToken(caller, current.tokenWithId(caller.tokenId()));
+            checkToken(caller, current);
         }
         Privileges privileges = current.privilegesOf(caller.name());
         if (privileges == null) {
@@ -196,10 +198,11 @@ public final class AccessControl {
         return privileges;
     }
 
-    private void checkToken(CallerIdentity caller, @Nullable UserToken stored)
-            throws StatusException {
+    private void checkToken(CallerIdentity caller, PolicyIndex current) throws StatusException {
+        UserToken stored = current.tokenWithId(caller.tokenId());
         if (stored == null || !stored.user().equals(caller.name())) {
-            throw unauthenticated(
+            throw unknown(
+                    current,
                     "token %s has been revoked; create a new one".formatted(caller.tokenId()));
         }
         long expiresMs = stored.token().getExpiresMs();

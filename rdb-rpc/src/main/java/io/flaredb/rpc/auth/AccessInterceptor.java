@@ -48,7 +48,10 @@ public final class AccessInterceptor implements ServerInterceptor {
             caller = identify(call.getAttributes(), headers).from(address);
             caller =
                     access.onBehalfOf(
-                            caller, Objects.requireNonNullElse(headers.get(OnBehalfOf.HEADER), ""));
+                            caller,
+                            Objects.requireNonNullElse(headers.get(OnBehalfOf.HEADER), ""),
+                            Objects.requireNonNullElse(
+                                    headers.get(OnBehalfOf.TOKEN_ID_HEADER), ""));
             checkBinding(caller, boundUser);
             authorize(access, caller, rule, method);
         } catch (StatusException e) {

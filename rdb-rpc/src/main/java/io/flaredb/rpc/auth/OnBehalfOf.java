@@ -5,13 +5,15 @@ import io.grpc.Metadata;
 import io.grpc.stub.MetadataUtils;
 
 /**
- * The header in which a node names the user whose call it forwards. The next node checks that
- * user's permissions again. Key-value requests use {@code RegionContext.on_behalf_of} instead,
- * because the requests of many users share one stream.
+ * The headers in which a node names the user and the token of a call that it forwards. The next
+ * node checks that token and the user's permissions again. Key-value requests use {@code
+ * RegionContext.on_behalf_of} instead, because the requests of many users share one stream.
  */
 public final class OnBehalfOf {
     static final Metadata.Key<String> HEADER =
             Metadata.Key.of("flaredb-on-behalf-of", Metadata.ASCII_STRING_MARSHALLER);
+    static final Metadata.Key<String> TOKEN_ID_HEADER =
+            Metadata.Key.of("flaredb-on-behalf-of-token-id", Metadata.ASCII_STRING_MARSHALLER);
 
     private OnBehalfOf() {}
 
@@ -20,6 +22,9 @@ public final class OnBehalfOf {
         Metadata headers = new Metadata();
         if (caller.kind() == CallerIdentity.Kind.USER) {
             headers.put(HEADER, caller.name());
+            if (!caller.tokenId().isEmpty()) {
+                headers.put(TOKEN_ID_HEADER, caller.tokenId());
+            }
         }
         return MetadataUtils.newAttachHeadersInterceptor(headers);
     }

@@ -188,7 +188,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         try {
             KvSender sender = senderFor(method, request, caller);
             if (caller.kind() == CallerIdentity.Kind.USER) {
-                sender = new OnBehalfOfSender(caller.name(), sender);
+                sender = new OnBehalfOfSender(caller, sender);
             }
             return new ForwardedRequest(sender, deadline, page).start(method, request);
         } finally {

@@ -8,16 +8,17 @@ import io.flaredb.client.spi.KvWrite;
 import io.flaredb.client.spi.RegionRef;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.rpc.auth.CallerIdentity;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Names a user in every request that it sends. The receiving store then runs the request with the
- * permissions of that user instead of those of the forwarding node.
+ * Names a user and the user's token in every request that it sends. The receiving store then runs
+ * the request with the permissions of that user instead of those of the forwarding node.
  */
-record OnBehalfOfSender(String user, KvSender sender) implements KvSender {
+record OnBehalfOfSender(CallerIdentity user, KvSender sender) implements KvSender {
     private record UserRegion(long regionId, KeyRange range, RegionContext context)
             implements RegionRef {}
 
@@ -54,6 +55,9 @@ record OnBehalfOfSender(String user, KvSender sender) implements KvSender {
         return new UserRegion(
                 region.regionId(),
                 region.range(),
-                region.context().toBuilder().setOnBehalfOf(user).build());
+                region.context().toBuilder()
+                        .setOnBehalfOf(user.name())
+                        .setOnBehalfOfTokenId(user.tokenId())
+                        .build());
     }
 }

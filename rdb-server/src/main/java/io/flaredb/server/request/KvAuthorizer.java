@@ -5,6 +5,7 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
@@ -29,9 +30,9 @@ final class KvAuthorizer {
      *
      * @throws RequestDeniedException if the sender is not a node
      */
-    CallerIdentity onBehalfOf(KvMethod<?, ?> method, CallerIdentity sender, String user) {
+    CallerIdentity onBehalfOf(KvMethod<?, ?> method, CallerIdentity sender, RegionContext target) {
         try {
-            return access.onBehalfOf(sender, user);
+            return access.onBehalfOf(sender, target.getOnBehalfOf(), target.getOnBehalfOfTokenId());
         } catch (StatusException e) {
             throw deny(method, sender, e.getStatus());
         }

@@ -115,8 +115,7 @@ public final class KvHandler {
         KvOperation<R> operation;
         try {
             if (!target.getOnBehalfOf().isEmpty()) {
-                CallerIdentity user =
-                        authorizer.onBehalfOf(method, context.caller(), target.getOnBehalfOf());
+                CallerIdentity user = authorizer.onBehalfOf(method, context.caller(), target);
                 inFlight = inFlight.withContext(new ForwardedContext(user, context));
             }
             operation =
