@@ -7,7 +7,7 @@ import io.grpc.Status;
 
 /**
  * A server call that the server may close while its service is still sending. Output after the
- * first close is discarded. Thread-safe.
+ * first close or after a cancellation is discarded. Thread-safe.
  */
 final class SynchronizedCall<Q, R> extends SimpleForwardingServerCall<Q, R> {
     /**
@@ -24,24 +24,29 @@ final class SynchronizedCall<Q, R> extends SimpleForwardingServerCall<Q, R> {
 
     @Override
     public synchronized void sendHeaders(Metadata headers) {
-        if (!closed) {
+        if (isOpen()) {
             super.sendHeaders(headers);
         }
     }
 
     @Override
     public synchronized void sendMessage(R message) {
-        if (!closed) {
+        if (isOpen()) {
             super.sendMessage(message);
         }
     }
 
     @Override
     public synchronized void close(Status status, Metadata trailers) {
-        if (!closed) {
+        if (isOpen()) {
             closed = true;
             super.close(abbreviate(status), trailers);
         }
+    }
+
+    /** A cancelled call may have outlived the server, whose event loops then reject all output. */
+    private boolean isOpen() {
+        return !closed && !isCancelled();
     }
 
     private static Status abbreviate(Status status) {

@@ -2,13 +2,18 @@ package io.flaredb.rpc;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.grpc.BindableService;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
+import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
+import io.grpc.ServerCall;
+import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.health.v1.HealthCheckRequest;
@@ -57,6 +62,43 @@ class RpcServerTest {
         gated.gate.countDown();
         channel.shutdownNow();
         server.close();
+    }
+
+    @Test
+    void discardsAResponseThatFollowsTheShutdown() throws Exception {
+        var received = new CompletableFuture<ServerCall<HealthCheckRequest, HealthCheckResponse>>();
+        BindableService service =
+                () ->
+                        ServerServiceDefinition.builder(GatedService.NAME)
+                                .addMethod(
+                                        GatedService.WAIT,
+                                        (call, headers) -> {
+                                            received.complete(call);
+                                            return new ServerCall.Listener<>() {};
+                                        })
+                                .build();
+        ServerCall<HealthCheckRequest, HealthCheckResponse> call;
+        RpcServer stopped =
+                RpcServer.start(
+                        ANY, InsecureServerCredentials.create(), List.of(service), Duration.ZERO);
+        ManagedChannel client =
+                RpcChannel.to(stopped.address(), InsecureChannelCredentials.create()).build();
+        try (stopped) {
+            var _ =
+                    ClientCalls.futureUnaryCall(
+                            client.newCall(GatedService.WAIT, CallOptions.DEFAULT),
+                            HealthCheckRequest.getDefaultInstance());
+            call = received.get(10, TimeUnit.SECONDS);
+        } finally {
+            client.shutdownNow();
+        }
+
+        assertThatNoException()
+                .isThrownBy(() -> {
+                    call.sendHeaders(new Metadata());
+                    call.sendMessage(HealthCheckResponse.getDefaultInstance());
+                    call.close(Status.OK, new Metadata());
+                });
     }
 
     @Test

@@ -169,8 +169,8 @@ public final class SchedulingAdmin {
     }
 
     /**
-     * Requires that a PD that tolerates a failure still does so without a node, and that any other
-     * PD keeps one member. The node need not run a member, because it may have to take one over.
+     * Checks that the remaining nodes can run three PD members, or one if the PD has fewer than
+     * three. This also applies to a node without a member, which may be needed as a replacement.
      */
     private void checkMemberHostsRemain(ClusterState state, long storeId) {
         List<PdMember> members = state.members().members();
