@@ -167,7 +167,8 @@ public final class InitClient {
             case INVALID_ARGUMENT ->
                     throw new CommandException(
                             ExitCode.USAGE, String.valueOf(status.getDescription()));
-            case UNIMPLEMENTED -> "the server at " + target + " is not a node";
+            case UNIMPLEMENTED ->
+                    "the server at " + target + " is still starting, or is not a node";
             case ABORTED -> String.valueOf(status.getDescription());
             default -> {
                 outcomeUnknown = true;

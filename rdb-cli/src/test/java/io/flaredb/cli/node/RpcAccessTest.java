@@ -458,6 +458,9 @@ class RpcAccessTest {
         var one = GetTsoRequest.newBuilder().setCount(1).build();
         String getTso = PlacementDriverGrpc.getGetTsoMethod().getFullMethodName();
         Channel guest = connect(follower, ca.client("guest").channelCredentials());
+        // Connect first: a blocking call that starts earlier defers its cancellation to its next
+        // read.
+        assertThat(call(guest, getTso, one)).isEqualTo(OK);
         var streams =
                 Stream.generate(PlacementDriverGrpc.newBlockingV2Stub(guest)::streamTso)
                         .limit(1_024)

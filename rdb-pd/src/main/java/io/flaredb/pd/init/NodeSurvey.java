@@ -90,7 +90,7 @@ final class NodeSurvey {
             if (response != null) {
                 responses.put(address, response);
             } else if (call.status().getCode() == Status.Code.UNIMPLEMENTED) {
-                failures.put(address, "the server is not a node");
+                failures.put(address, "the server is still starting, or is not a node");
             } else {
                 failures.put(address, call.describeFailure());
             }

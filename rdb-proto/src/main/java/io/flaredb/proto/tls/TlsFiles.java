@@ -149,6 +149,8 @@ public final class TlsFiles {
             List<PemFile> files = read();
             if (!files.equals(current.files())) {
                 replace(new TlsMaterial(files));
+            } else if (problem != null) {
+                LOG.log(Level.INFO, "the TLS files are valid again");
             }
             problem = null;
         } catch (TlsFileException e) {

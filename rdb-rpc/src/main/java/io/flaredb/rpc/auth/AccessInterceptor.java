@@ -118,7 +118,7 @@ public final class AccessInterceptor implements ServerInterceptor {
                     case ADMIN ->
                             privileges.isClusterAdmin()
                                     ? null
-                                    : "it requires the admin permission on the empty prefix";
+                                    : "it requires the admin permission on all keys";
                     case NODE ->
                             caller.kind() == Kind.NODE ? null : "it requires a node certificate";
                 };
