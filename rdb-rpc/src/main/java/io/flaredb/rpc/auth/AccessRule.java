@@ -3,6 +3,7 @@ package io.flaredb.rpc.auth;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.PolicyDistributionGrpc;
 import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.node.AddressProbeGrpc;
 import io.flaredb.proto.node.ClusterInitGrpc;
@@ -55,6 +56,7 @@ public enum AccessRule {
                 FlareRegionGrpc.getCheckWritableMethod(),
                 AuthGrpc.getWhoAmIMethod());
         KEYS.appliesTo(FlareKvGrpc.getBatchCommandsMethod());
+        KEYS.appliesTo(FlareWatchGrpc.getWatchMethod(), FlareWatchGrpc.getWatchRegionMethod());
         KvMethod.values().forEach(method -> KEYS.appliesTo(method.descriptor()));
         ADMIN.appliesTo(
                 PlacementDriverGrpc.getAddMemberMethod(),

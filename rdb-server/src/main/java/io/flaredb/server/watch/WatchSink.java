@@ -1,0 +1,33 @@
+package io.flaredb.server.watch;
+
+import io.flaredb.proto.kv.WatchRegionResponse;
+import io.flaredb.server.request.RequestFailure;
+
+/**
+ * The transport of one watch of a region. The store calls it from one thread at a time, possibly
+ * before {@code WatchHandler.open} returns. No method may block, because all watches of the store
+ * share that thread.
+ */
+public interface WatchSink {
+    /**
+     * Returns whether the transport has passed on all responses and accepts another one. After it
+     * has returned false, the transport must call {@link WatchStream#onReady} when that changes.
+     */
+    boolean isReady();
+
+    /** Sends a response. The last responses of a stream may be sent while it is not ready. */
+    void send(WatchRegionResponse response);
+
+    /** Ends the stream after a response with a region error or with {@code history_lost}. */
+    void complete();
+
+    /** Ends the stream with an error. */
+    void fail(RequestFailure failure);
+
+    /**
+     * Ends a stalled stream and discards its unsent responses, because the store needs their
+     * memory. The client may resume from the last position that it has received. This call can
+     * follow {@link #complete} or {@link #fail}.
+     */
+    void reset();
+}
