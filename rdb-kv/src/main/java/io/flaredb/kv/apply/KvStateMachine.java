@@ -133,7 +133,13 @@ public final class KvStateMachine {
         try (ApplyBatch batch = newBatch()) {
             while (entries.hasNext()) {
                 CommittedEntry entry = entries.next();
-                switch (entry.command()) {
+                RaftCommand unstamped = entry.command();
+                if (unstamped instanceof RaftCommand.Stamped stamped) {
+                    unstamped = stamped.command();
+                }
+                switch (unstamped) {
+                    case RaftCommand.Stamped _ ->
+                            throw new IllegalArgumentException("an entry is stamped twice");
                     case RaftCommand.ClientCommand command ->
                             results.add(
                                     applyCommand(batch.beginEntry(entry.index()), command, budget));

@@ -26,6 +26,11 @@ public sealed interface Command {
         };
     }
 
+    /** Returns whether this command sets a deadline; see {@link RaftCommand#needsStamp}. */
+    default boolean needsStamp() {
+        return false;
+    }
+
     /** Writes a raw key. The result is {@link CommandResult.Written}. */
     record RawPut(Bytes key, Bytes value) implements Command {}
 

@@ -17,6 +17,7 @@ public sealed interface RaftCommand {
             case Write(Command command) -> command.addsData();
             case IdempotentWrite write -> write.command().addsData();
             case Batch(List<ClientCommand> parts) -> parts.stream().anyMatch(RaftCommand::addsData);
+            case Stamped(_, RaftCommand command) -> command.addsData();
             case ResolveWrite _,
                     ExpireSessions _,
                     UpdateRegion _,
@@ -26,6 +27,55 @@ public sealed interface RaftCommand {
                     ExpireAllSessions _ ->
                     false;
         };
+    }
+
+    /**
+     * Returns whether this command reads the region time. The leader then proposes it inside a
+     * {@link Stamped} entry, so the command itself carries no time.
+     */
+    default boolean needsStamp() {
+        return switch (this) {
+            case Write(Command command) -> command.needsStamp();
+            case IdempotentWrite write -> write.command().needsStamp();
+            case Batch(List<ClientCommand> parts) -> {
+                for (ClientCommand part : parts) {
+                    if (part.needsStamp()) {
+                        yield true;
+                    }
+                }
+                yield false;
+            }
+            case Stamped _,
+                    ResolveWrite _,
+                    ExpireSessions _,
+                    UpdateRegion _,
+                    ComputeHash _,
+                    RaiseVersionBase _,
+                    RenewVersions _,
+                    ExpireAllSessions _ ->
+                    false;
+        };
+    }
+
+    /**
+     * Advances the region time to {@code timeMillis}, unless it is already later, and then applies
+     * a command. The result is that of the command. The leader appends the entry only in the term
+     * in which it read its clock.
+     *
+     * @param timeMillis between 1 and {@link #MAX_TIME_MILLIS}
+     * @param command any command except another stamped one
+     */
+    record Stamped(long timeMillis, RaftCommand command) implements RaftCommand {
+        /** About 139 years, which leaves a margin for conversions to nanoseconds. */
+        public static final long MAX_TIME_MILLIS = 1L << 42;
+
+        public Stamped {
+            if (timeMillis < 1 || timeMillis > MAX_TIME_MILLIS) {
+                throw new IllegalArgumentException(
+                        "region time is %d ms; it must be between 1 and %d"
+                                .formatted(timeMillis, MAX_TIME_MILLIS));
+            }
+        }
     }
 
     /** A command that results from one client request. Only these may share a log entry. */

@@ -23,6 +23,7 @@ import java.util.List;
  * expire all        [u8 19][u64 now ms]
  * owned write       [u8 20][u64 owner][request id][u64 now ms][command]; cluster version 2
  * owned resolve     [u8 21][u64 owner][request id][u64 now ms]; cluster version 2
+ * stamped           [u8 32][u64 region time ms][any other entry]; cluster version 3
  *
  * request id        [u64 client id][u64 session start ms][u64 sequence][u64 lowest in flight]
  * </pre>
@@ -42,6 +43,7 @@ public final class RaftCommandCodec {
     private static final byte EXPIRE_ALL_SESSIONS = 19;
     private static final byte OWNED_WRITE = 20;
     private static final byte OWNED_RESOLVE = 21;
+    private static final byte STAMPED = 32;
 
     /** The tag, the request ID and the time. */
     private static final int SESSION_HEADER_BYTES = 1 + 4 * Long.BYTES + Long.BYTES;
@@ -78,6 +80,7 @@ public final class RaftCommandCodec {
                     1 + Long.BYTES;
             case RaftCommand.RenewVersions(var keys) ->
                     1 + Integer.BYTES + keys.stream().mapToInt(CommandCodec::keySize).sum();
+            case RaftCommand.Stamped(_, RaftCommand command) -> 1 + Long.BYTES + sizeOf(command);
             case RaftCommand.UpdateRegion(Bytes descriptor) -> 1 + descriptor.size();
         };
     }
@@ -102,6 +105,8 @@ public final class RaftCommandCodec {
                     out.put(EXPIRE_SESSIONS).putLong(beforeMillis);
             case RaftCommand.UpdateRegion(Bytes descriptor) ->
                     out.put(UPDATE_REGION).put(descriptor.unsafeArray());
+            case RaftCommand.Stamped(long timeMillis, RaftCommand command) ->
+                    put(out.put(STAMPED).putLong(timeMillis), command);
             case RaftCommand.ComputeHash(long checkId) -> out.put(COMPUTE_HASH).putLong(checkId);
             case RaftCommand.RaiseVersionBase(long base) ->
                     out.put(RAISE_VERSION_BASE).putLong(base);
@@ -136,7 +141,11 @@ public final class RaftCommandCodec {
      */
     public static RaftCommand decode(byte[] bytes) {
         try {
-            return decode(ByteBuffer.wrap(bytes));
+            ByteBuffer in = ByteBuffer.wrap(bytes);
+            // Only the outermost command can be stamped.
+            return bytes.length > 0 && bytes[0] == STAMPED
+                    ? new RaftCommand.Stamped(in.position(1).getLong(), decode(in))
+                    : decode(in);
         } catch (BufferUnderflowException | IllegalArgumentException e) {
             throw new DataCorruptionException("a Raft log entry is truncated or corrupt", e);
         }

@@ -61,7 +61,9 @@ final class Proposal<R> implements Closure {
         // JRaft reports EPERM both when a follower rejects the entry and when leadership is lost
         // after the append. Only the message text differs. Any unrecognized text is treated as an
         // unknown outcome, so this remains safe if JRaft changes its wording.
-        if (error == RaftError.EPERM && "Is not leader.".equals(status.getErrorMsg())) {
+        String message = String.valueOf(status.getErrorMsg());
+        if (error == RaftError.EPERM
+                && (message.equals("Is not leader.") || message.startsWith("expected_term="))) {
             return new NotLeaderException(group.state().leader());
         }
         return new RaftOutcomeUnknownException(

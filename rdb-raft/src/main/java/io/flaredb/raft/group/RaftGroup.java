@@ -52,6 +52,9 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
     /** JRaft's error message for a configuration change that was rejected before it started. */
     static final String NOT_LEADER = "Not leader";
 
+    /** The expected term with which JRaft appends an entry in every term. */
+    private static final long ANY_TERM = -1;
+
     private static final byte[] NO_CONTEXT = new byte[0];
 
     /** The timeout of a ReadIndex request. */
@@ -276,6 +279,15 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
      *     RaftOutcomeUnknownException} if it may have been committed.
      */
     public CompletableFuture<R> propose(byte[] bytes, @Nullable Object decoded) {
+        return proposeInTerm(ANY_TERM, bytes, decoded);
+    }
+
+    /**
+     * Like {@link #propose(byte[], Object)}, but appends the entry only in the given term. In any
+     * other term the future fails with {@link NotLeaderException}, even if this replica leads
+     * again.
+     */
+    public CompletableFuture<R> proposeInTerm(long term, byte[] bytes, @Nullable Object decoded) {
         Node running = node;
         if (running == null || state.role() == GroupState.Role.FAILED) {
             return CompletableFuture.failedFuture(statusMapper.closed());
@@ -285,7 +297,7 @@ public final class RaftGroup<R> implements ExportableReplica, AutoCloseable {
         }
         Proposal<R> proposal = new Proposal<>(this, bytes, decoded);
         try {
-            running.apply(new Task(ByteBuffer.wrap(bytes), proposal));
+            running.apply(new Task(ByteBuffer.wrap(bytes), proposal, term));
         } catch (IllegalStateException | NullPointerException e) {
             // During shutdown JRaft throws in addition to failing the closure. After shutdown its
             // queue is null.

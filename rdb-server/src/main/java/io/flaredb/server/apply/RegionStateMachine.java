@@ -11,6 +11,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StateMachine;
+import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
@@ -27,6 +28,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
     private final DescriptorHolder descriptorHolder;
     private final ChecksumResults results;
     private final ChecksumWorker worker;
+    private final RegionClock clock;
     private final long lastIndexAtStart;
     private final KvStateMachine.AdminHandler admin = new StoreAdminHandler();
 
@@ -56,11 +58,13 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             KvStateMachine kv,
             DescriptorHolder descriptorHolder,
             ChecksumResults results,
-            ChecksumWorker worker) {
+            ChecksumWorker worker,
+            RegionClock clock) {
         this.kv = kv;
         this.descriptorHolder = descriptorHolder;
         this.results = results;
         this.worker = worker;
+        this.clock = clock;
         this.lastIndexAtStart = engine.replicas().log(kv.region()).lastIndex();
     }
 
@@ -73,6 +77,9 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
                     entry.decoded() instanceof RaftCommand proposed
                             ? proposed
                             : RaftCommandCodec.decode(entry.bytes());
+            if (command instanceof RaftCommand.Stamped stamped && entry.decoded() == null) {
+                clock.resetTo(stamped.timeMillis()); // the stamp of another leader
+            }
             decoded.add(new KvStateMachine.CommittedEntry(entry.index(), command));
         }
         return kv.apply(decoded, admin);

@@ -176,6 +176,7 @@ public final class RegionRecoverer {
             case RaftCommand.IdempotentWrite write -> casKeysWrittenBy(write.command());
             case RaftCommand.Batch(var parts) ->
                     parts.stream().flatMap(RegionRecoverer::casKeysWrittenBy);
+            case RaftCommand.Stamped stamped -> casKeysWrittenBy(stamped.command());
             case RaftCommand.RenewVersions(var keys) -> keys.stream();
             case RaftCommand.ResolveWrite _,
                     RaftCommand.ExpireSessions _,

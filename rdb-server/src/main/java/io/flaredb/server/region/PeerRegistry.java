@@ -14,6 +14,7 @@ import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.apply.ChecksumWorker;
 import io.flaredb.server.apply.RegionStateMachine;
+import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
@@ -47,6 +48,7 @@ public final class PeerRegistry {
     private static final long MAX_REGION_BYTES = 1L << 60;
 
     private final TimeSource clock;
+    private final ElapsedClock elapsed;
     private final StorageEngine engine;
     private final long storeId;
     private final RaftHost host;
@@ -88,6 +90,7 @@ public final class PeerRegistry {
             Consumer<RegionPeer> onChange,
             Consumer<Throwable> onFatal) {
         this.clock = clock;
+        this.elapsed = new ElapsedClock(clock);
         this.engine = engine;
         this.storeId = storeId;
         this.host = host;
@@ -112,7 +115,7 @@ public final class PeerRegistry {
     }
 
     private RegionPeer peer(Region descriptor, Peer self) {
-        return new RegionPeer(engine, descriptor, self, proposalLimiter);
+        return new RegionPeer(engine, descriptor, self, proposalLimiter, elapsed);
     }
 
     /** Returns all replicas. */
@@ -367,7 +370,12 @@ public final class PeerRegistry {
                         : RaftConfiguration.UNKNOWN;
         RegionStateMachine machine =
                 new RegionStateMachine(
-                        engine, peer.stateMachine(), peer, peer.checksums(), checksumWorker);
+                        engine,
+                        peer.stateMachine(),
+                        peer,
+                        peer.checksums(),
+                        checksumWorker,
+                        peer.clock());
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);
         peer.onStarted(group, () -> runAsync("region-removal", () -> onRemoved(peer)));
@@ -432,6 +440,7 @@ public final class PeerRegistry {
     public synchronized void close() {
         running = false;
         checksumWorker.close();
+        elapsed.close();
     }
 
     /** Converts a peer to its Raft identity. */

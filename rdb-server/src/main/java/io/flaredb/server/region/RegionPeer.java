@@ -17,6 +17,8 @@ import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.RegionStateMachine;
+import io.flaredb.server.clock.ElapsedClock;
+import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
@@ -55,6 +57,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private final AtomicLong snapshotInstallCount = new AtomicLong();
     private final InFlightWrites inFlightWrites = new InFlightWrites();
     private final ProposalBatcher proposals;
+    private final RegionClock clock;
     private final ReadIndexBatcher readIndexBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.READ_INDEX));
     private final ReadIndexBatcher leaseReadBatcher =
@@ -76,14 +79,21 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * @param descriptor may be older than the descriptors of other replicas
      * @param self the peer on this store
      * @param limiter shared by all regions of the store
+     * @param elapsed shared by all regions of the store
      */
-    RegionPeer(StorageEngine engine, Region descriptor, Peer self, ProposalLimiter limiter) {
+    RegionPeer(
+            StorageEngine engine,
+            Region descriptor,
+            Peer self,
+            ProposalLimiter limiter,
+            ElapsedClock elapsed) {
         this.engine = engine;
         this.descriptor = descriptor;
         this.id = new RegionId(descriptor.getId());
         this.range = rangeOf(descriptor);
         this.self = self;
         this.stateMachine = new KvStateMachine(engine.replicas(), id, range, null);
+        this.clock = new RegionClock(elapsed, 0);
         this.proposals = new ProposalBatcher(this::proposeToGroup, limiter);
     }
 
@@ -127,6 +137,11 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     /** Returns the replica's key-value state machine. */
     public KvStateMachine stateMachine() {
         return stateMachine;
+    }
+
+    /** Returns this replica's estimate of the region time. */
+    public RegionClock clock() {
+        return clock;
     }
 
     public Region descriptor() {
@@ -198,9 +213,26 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
 
     private CompletableFuture<ApplyResult> proposeToGroup(RaftCommand entry) {
         RaftGroup<ApplyResult> running = group;
-        return running == null
-                ? CompletableFuture.failedFuture(RegionErrors.notLeader(this, null))
+        if (running == null) {
+            return CompletableFuture.failedFuture(RegionErrors.notLeader(this, null));
+        }
+        return entry.needsStamp()
+                ? proposeStamped(running, entry)
                 : running.propose(RaftCommandCodec.encode(entry), entry);
+    }
+
+    /**
+     * Reads the role before the clock. A leader has applied all earlier terms, so its clock has
+     * then followed every stamp of another leader that can precede this entry.
+     */
+    private CompletableFuture<ApplyResult> proposeStamped(
+            RaftGroup<ApplyResult> running, RaftCommand entry) {
+        GroupState state = running.state();
+        if (state.role() != GroupState.Role.LEADER) {
+            return CompletableFuture.failedFuture(RegionErrors.notLeader(this, state.leader()));
+        }
+        RaftCommand stamped = new RaftCommand.Stamped(clock.stamp(), entry);
+        return running.proposeInTerm(state.term(), RaftCommandCodec.encode(stamped), stamped);
     }
 
     /**

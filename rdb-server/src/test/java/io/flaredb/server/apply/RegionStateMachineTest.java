@@ -13,6 +13,9 @@ import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.RaftPeer;
+import io.flaredb.rpc.TimeSource;
+import io.flaredb.server.clock.ElapsedClock;
+import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
@@ -53,7 +56,8 @@ class RegionStateMachineTest {
                 new KvStateMachine(engine.replicas(), REGION, KeyRange.ALL, null),
                 new EmptyDescriptorHolder(),
                 checks,
-                new ChecksumWorker(engine, failure -> {}));
+                new ChecksumWorker(engine, failure -> {}),
+                new RegionClock(new ElapsedClock(TimeSource.SYSTEM), 0));
     }
 
     @AfterEach

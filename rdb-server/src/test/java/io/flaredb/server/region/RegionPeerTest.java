@@ -11,6 +11,8 @@ import io.flaredb.proto.kv.RegionError.KindCase;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
+import io.flaredb.rpc.TimeSource;
+import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
@@ -47,7 +49,8 @@ class RegionPeerTest {
                         engine,
                         FROM_B_TO_D,
                         FROM_B_TO_D.getPeers(0),
-                        new ProposalLimiter(Runnable::run));
+                        new ProposalLimiter(Runnable::run),
+                        new ElapsedClock(TimeSource.SYSTEM));
     }
 
     @AfterEach
