@@ -1,0 +1,35 @@
+package io.flaredb.client.recipe;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.AsyncRawKv;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * The non-blocking form of {@link Recipes}. Its futures behave like those of {@link AsyncRawKv}.
+ */
+public interface AsyncRecipes {
+    /** See {@link Recipes#lock(Bytes)}. */
+    default AsyncDistributedLock lock(Bytes name) {
+        return lock(name, Recipes.DEFAULT_TTL);
+    }
+
+    /** See {@link Recipes#lock(Bytes, Duration)}. */
+    AsyncDistributedLock lock(Bytes name, Duration ttl);
+
+    /** See {@link Recipes#election(Bytes)}. */
+    default AsyncElection election(Bytes name) {
+        return election(name, Recipes.DEFAULT_TTL);
+    }
+
+    /** See {@link Recipes#election(Bytes, Duration)}. */
+    AsyncElection election(Bytes name, Duration ttl);
+
+    /** See {@link Recipes#cache(Bytes)}. */
+    default CompletableFuture<PrefixCache> cache(Bytes prefix) {
+        return cache(prefix, Recipes.DEFAULT_CACHE_BYTES);
+    }
+
+    /** See {@link Recipes#cache(Bytes, long)}. Cancelling the future closes the cache. */
+    CompletableFuture<PrefixCache> cache(Bytes prefix, long maxBytes);
+}

@@ -1,0 +1,26 @@
+package io.flaredb.client.recipe;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.VersionedValue;
+import java.util.Optional;
+
+/**
+ * Receives the changes of a {@link PrefixCache}.
+ *
+ * <p>The callbacks of one cache run one at a time, and may read the cache and call the client. The
+ * cache applies no further change until a callback returns. It logs a callback's exception and
+ * continues.
+ */
+@FunctionalInterface
+public interface CacheListener {
+    /**
+     * Reports a change that the cache has applied. After a reload, the cache reports only the keys
+     * that differ.
+     *
+     * @param entry the new entry, or empty if the key was deleted or has expired
+     */
+    void onChange(Bytes key, Optional<VersionedValue> entry);
+
+    /** Reports that the cache has failed. {@link PrefixCache#close} does not cause this call. */
+    default void onError(Throwable error) {}
+}

@@ -1,0 +1,70 @@
+package io.flaredb.client.recipe;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
+import java.time.Duration;
+
+/**
+ * Creates locks, leader elections and prefix caches in the CAS key space.
+ *
+ * <p>A lock or an election uses the key {@code name}, and queues its waiters in keys that start
+ * with {@code name} and a zero byte. The caller needs read and write permission for the prefix
+ * {@code name}. No key remains after the last user.
+ */
+public interface Recipes {
+    /** The TTL of a lock or an election, unless the caller chooses another. */
+    Duration DEFAULT_TTL = Duration.ofSeconds(10);
+
+    /** The size limit of a cache, unless the caller chooses another: 64 MiB. */
+    long DEFAULT_CACHE_BYTES = 64L << 20;
+
+    /** Returns the lock with this name and the {@linkplain #DEFAULT_TTL default TTL}. */
+    default DistributedLock lock(Bytes name) {
+        return lock(name, DEFAULT_TTL);
+    }
+
+    /**
+     * Returns the lock with this name. Sends no request.
+     *
+     * @param name between 1 and 4,000 bytes
+     * @param ttl how long the lock outlives a holder that has crashed or lost its connection;
+     *     between 1 s and 10 years. The client renews the lock automatically.
+     * @throws InvalidRequestException if an argument is out of range
+     */
+    DistributedLock lock(Bytes name, Duration ttl);
+
+    /** Returns the election with this name and the {@linkplain #DEFAULT_TTL default TTL}. */
+    default Election election(Bytes name) {
+        return election(name, DEFAULT_TTL);
+    }
+
+    /**
+     * Returns the election with this name. Sends no request. The arguments have the same meaning as
+     * in {@link #lock(Bytes, Duration)}.
+     */
+    Election election(Bytes name, Duration ttl);
+
+    /** Creates a cache with the {@linkplain #DEFAULT_CACHE_BYTES default size limit}. */
+    default PrefixCache cache(Bytes prefix) {
+        return cache(prefix, DEFAULT_CACHE_BYTES);
+    }
+
+    /**
+     * Creates a cache of all keys that start with a prefix, and returns when it has loaded them.
+     *
+     * @param maxBytes the limit on the size of all keys and values, plus 128 bytes per entry. The
+     *     cache fails if its entries outgrow the limit. A resync needs the same amount again.
+     * @throws InvalidRequestException if the prefix is too long or the limit is not positive
+     * @throws AccessDeniedException if the caller may not read the prefix
+     * @throws RequestRejectedException if the entries exceed the limit, or a store rejects the
+     *     watch
+     * @throws UnavailableException if loading makes no progress within the client's timeout
+     */
+    PrefixCache cache(Bytes prefix, long maxBytes);
+
+    /** Returns the non-blocking form of this interface. */
+    AsyncRecipes async();
+}
