@@ -12,15 +12,30 @@ import java.util.function.Function;
 /** The non-blocking form of {@link CasKv}. Its futures behave like those of {@link AsyncRawKv}. */
 public interface AsyncCasKv {
     /** Writes a key if it has the expected version. See {@link CasKv#put(Bytes, long, Bytes)}. */
-    CompletableFuture<CasResult> put(Bytes key, long expectedVersion, Bytes value);
+    default CompletableFuture<CasResult> put(Bytes key, long expectedVersion, Bytes value) {
+        return put(key, expectedVersion, value, Expiry.keep());
+    }
+
+    /** Like {@link #put(Bytes, long, Bytes)}, but also sets or clears the key's {@link Expiry}. */
+    CompletableFuture<CasResult> put(Bytes key, long expectedVersion, Bytes value, Expiry expiry);
 
     /**
      * Writes a key unconditionally and returns its version. See {@link CasKv#put(Bytes, Bytes)}.
      */
-    CompletableFuture<Long> put(Bytes key, Bytes value);
+    default CompletableFuture<Long> put(Bytes key, Bytes value) {
+        return put(key, value, Expiry.keep());
+    }
+
+    /** Like {@link #put(Bytes, Bytes)}, but also sets or clears the key's {@link Expiry}. */
+    CompletableFuture<Long> put(Bytes key, Bytes value, Expiry expiry);
 
     /** Adds a number to the value of a key atomically. See {@link CasKv#increment}. */
-    CompletableFuture<IncrementResult> increment(Bytes key, long delta);
+    default CompletableFuture<IncrementResult> increment(Bytes key, long delta) {
+        return increment(key, delta, Expiry.keep());
+    }
+
+    /** Like {@link #increment(Bytes, long)}, but also sets or clears the key's {@link Expiry}. */
+    CompletableFuture<IncrementResult> increment(Bytes key, long delta, Expiry expiry);
 
     /** Reads the version and value of a key. See {@link CasKv#get}. */
     CompletableFuture<Optional<VersionedValue>> get(Bytes key);
@@ -39,7 +54,14 @@ public interface AsyncCasKv {
      *
      * @param change runs on the executor of {@link FlareDbOptions}
      */
-    CompletableFuture<VersionedValue> update(Bytes key, Function<Optional<Bytes>, Bytes> change);
+    default CompletableFuture<VersionedValue> update(
+            Bytes key, Function<Optional<Bytes>, Bytes> change) {
+        return update(key, change, Expiry.keep());
+    }
+
+    /** Like {@link #update(Bytes, Function)}, but also sets or clears the key's {@link Expiry}. */
+    CompletableFuture<VersionedValue> update(
+            Bytes key, Function<Optional<Bytes>, Bytes> change, Expiry expiry);
 
     /** Reads the first entries of a range. See {@link AsyncRawKv#scan(KeyRange, int)}. */
     CompletableFuture<List<VersionedEntry>> scan(KeyRange range, int limit);

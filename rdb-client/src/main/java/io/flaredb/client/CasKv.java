@@ -17,6 +17,9 @@ import java.util.function.Function;
  * key is deleted and created again. Versions are unsigned 64-bit numbers; format them with {@link
  * Long#toUnsignedString(long)}.
  *
+ * <p>A key can have a time to live or belong to a lease; see {@link Expiry}. A write without an
+ * expiry argument keeps the expiry that the key has.
+ *
  * <p>Size limits, consistency, timeouts, errors, retries, interrupts and thread safety are the same
  * as in {@link RawKv}.
  */
@@ -27,7 +30,12 @@ public interface CasKv {
      * @param expectedVersion the required version, or 0 if the key must not exist
      * @return the new version, or a conflict with the current version and value
      */
-    CasResult put(Bytes key, long expectedVersion, Bytes value);
+    default CasResult put(Bytes key, long expectedVersion, Bytes value) {
+        return put(key, expectedVersion, value, Expiry.keep());
+    }
+
+    /** Like {@link #put(Bytes, long, Bytes)}, but also sets or clears the key's {@link Expiry}. */
+    CasResult put(Bytes key, long expectedVersion, Bytes value, Expiry expiry);
 
     /**
      * Sets the value of a key regardless of its version, creating the key if necessary. The version
@@ -38,7 +46,12 @@ public interface CasKv {
      * @throws OutcomeUnknownException if the outcome is unknown; {@code resolve()} then returns
      *     {@link WriteOutcome.Swap} with the new version, or {@link WriteOutcome.NotApplied}
      */
-    long put(Bytes key, Bytes value);
+    default long put(Bytes key, Bytes value) {
+        return put(key, value, Expiry.keep());
+    }
+
+    /** Like {@link #put(Bytes, Bytes)}, but also sets or clears the key's {@link Expiry}. */
+    long put(Bytes key, Bytes value, Expiry expiry);
 
     /**
      * Adds a number to the value of a key atomically. The region computes the sum, so concurrent
@@ -55,7 +68,12 @@ public interface CasKv {
      * @throws OutcomeUnknownException if the outcome is unknown; {@code resolve()} then returns
      *     {@link WriteOutcome.Increment} or {@link WriteOutcome.NotApplied}
      */
-    IncrementResult increment(Bytes key, long delta);
+    default IncrementResult increment(Bytes key, long delta) {
+        return increment(key, delta, Expiry.keep());
+    }
+
+    /** Like {@link #increment(Bytes, long)}, but also sets or clears the key's {@link Expiry}. */
+    IncrementResult increment(Bytes key, long delta, Expiry expiry);
 
     /** Returns the version and value of a key, or an empty result if the key does not exist. */
     Optional<VersionedValue> get(Bytes key);
@@ -106,11 +124,17 @@ public interface CasKv {
      *     throws, the key is unchanged and this method throws the same exception. An {@link
      *     OutcomeUnknownException} from the function's own write is wrapped in an {@link
      *     UnavailableException}.
-     * @return the version and value that were written
+     * @return the version and value that were written, with the expiry that the update set or last
+     *     read
      * @throws OutcomeUnknownException if the outcome of the last compare-and-swap is unknown;
      *     {@code resolve()} returns that outcome and makes no further attempt
      */
-    VersionedValue update(Bytes key, Function<Optional<Bytes>, Bytes> change);
+    default VersionedValue update(Bytes key, Function<Optional<Bytes>, Bytes> change) {
+        return update(key, change, Expiry.keep());
+    }
+
+    /** Like {@link #update(Bytes, Function)}, but also sets or clears the key's {@link Expiry}. */
+    VersionedValue update(Bytes key, Function<Optional<Bytes>, Bytes> change, Expiry expiry);
 
     /** Reads the first entries of a range into memory. See {@link RawKv#scan(KeyRange, int)}. */
     List<VersionedEntry> scan(KeyRange range, int limit);

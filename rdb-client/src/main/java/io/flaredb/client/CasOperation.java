@@ -3,24 +3,31 @@ package io.flaredb.client;
 import io.flaredb.bytes.Bytes;
 
 /**
- * One operation of {@link CasKv#batch}: the expected version of a key, and the change to apply if
- * all keys have their expected versions.
+ * One operation of {@link CasKv#batch}. The batch applies its changes only if all conditional
+ * operations find their expected versions.
  */
 public sealed interface CasOperation {
     /** Returns the key to which the operation applies. */
     Bytes key();
 
-    /** Returns the required unsigned version, or 0 if the key must not exist. */
-    long expectedVersion();
+    /** An operation that requires its key to have a specific version. */
+    sealed interface Conditional extends CasOperation {
+        /** Returns the required unsigned version, or 0 if the key must not exist. */
+        long expectedVersion();
+    }
 
     /** Sets the value of the key. */
-    record Swap(Bytes key, long expectedVersion, Bytes value) implements CasOperation {}
+    record Swap(Bytes key, long expectedVersion, Bytes value, Expiry expiry)
+            implements Conditional {}
+
+    /** Sets the value of the key regardless of its version. */
+    record Put(Bytes key, Bytes value, Expiry expiry) implements CasOperation {}
 
     /** Deletes the key if it exists. */
-    record Delete(Bytes key, long expectedVersion) implements CasOperation {}
+    record Delete(Bytes key, long expectedVersion) implements Conditional {}
 
     /** Checks the version without changing the key. */
-    record Check(Bytes key, long expectedVersion) implements CasOperation {}
+    record Check(Bytes key, long expectedVersion) implements Conditional {}
 
     /**
      * Returns an operation that sets the value of a key.
@@ -28,7 +35,25 @@ public sealed interface CasOperation {
      * @param expectedVersion the required unsigned version, or 0 if the key must not exist
      */
     static CasOperation swap(Bytes key, long expectedVersion, Bytes value) {
-        return new Swap(key, expectedVersion, value);
+        return swap(key, expectedVersion, value, Expiry.keep());
+    }
+
+    /** Like {@link #swap(Bytes, long, Bytes)}, but also sets or clears the key's expiry. */
+    static CasOperation swap(Bytes key, long expectedVersion, Bytes value, Expiry expiry) {
+        return new Swap(key, expectedVersion, value, expiry);
+    }
+
+    /**
+     * Returns an operation that sets the value of a key regardless of its version. Combine it with
+     * {@link #check} to guard a write with the version of another key.
+     */
+    static CasOperation put(Bytes key, Bytes value) {
+        return put(key, value, Expiry.keep());
+    }
+
+    /** Like {@link #put(Bytes, Bytes)}, but also sets or clears the key's expiry. */
+    static CasOperation put(Bytes key, Bytes value, Expiry expiry) {
+        return new Put(key, value, expiry);
     }
 
     /**

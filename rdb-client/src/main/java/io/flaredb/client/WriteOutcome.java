@@ -2,6 +2,7 @@ package io.flaredb.client;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.lease.LeaseId;
 import java.util.List;
 import java.util.Optional;
 
@@ -10,7 +11,9 @@ import java.util.Optional;
  * {@link OutcomeUnknownException#resolve}.
  */
 public sealed interface WriteOutcome {
-    /** The raw put, raw delete, batch put or range delete was applied completely. */
+    /**
+     * The raw put, raw delete, batch put, range delete or lease revocation was applied completely.
+     */
     record Written() implements WriteOutcome {}
 
     /**
@@ -42,6 +45,9 @@ public sealed interface WriteOutcome {
      * @param result the key's version and value after the increment
      */
     record Increment(IncrementResult result) implements WriteOutcome {}
+
+    /** The lease was granted. The client does not renew it automatically. */
+    record LeaseGranted(LeaseId id) implements WriteOutcome {}
 
     /**
      * A batch put was applied in some of its regions and will never be applied in the others.

@@ -133,8 +133,9 @@ final class CasBatchCommand extends ClientCommand {
             List<CasOperation> operations, Map<Bytes, Long> versions, Output output) {
         for (CasOperation operation : operations) {
             long current = versions.getOrDefault(operation.key(), 0L);
-            if (current != operation.expectedVersion()) {
-                output.conflict(operation.key(), current, operation.expectedVersion());
+            if (operation instanceof CasOperation.Conditional conditional
+                    && current != conditional.expectedVersion()) {
+                output.conflict(operation.key(), current, conditional.expectedVersion());
             }
         }
     }

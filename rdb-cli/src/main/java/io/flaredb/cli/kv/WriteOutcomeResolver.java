@@ -37,7 +37,10 @@ final class WriteOutcomeResolver {
                         throw partiallyWritten(partial, unknown);
                 case WriteOutcome.PartiallyDeleted partial ->
                         throw partiallyDeleted(partial, unknown);
-                case WriteOutcome.Swap _, WriteOutcome.Batch _, WriteOutcome.Increment _ ->
+                case WriteOutcome.Swap _,
+                        WriteOutcome.Batch _,
+                        WriteOutcome.LeaseGranted _,
+                        WriteOutcome.Increment _ ->
                         throw unknown;
             }
         }
@@ -57,6 +60,7 @@ final class WriteOutcomeResolver {
                 case WriteOutcome.Written _,
                         WriteOutcome.PartiallyWritten _,
                         WriteOutcome.PartiallyDeleted _,
+                        WriteOutcome.LeaseGranted _,
                         WriteOutcome.Batch _,
                         WriteOutcome.Increment _ ->
                         throw unknown;
@@ -74,6 +78,7 @@ final class WriteOutcomeResolver {
                 case WriteOutcome.Written _,
                         WriteOutcome.PartiallyWritten _,
                         WriteOutcome.PartiallyDeleted _,
+                        WriteOutcome.LeaseGranted _,
                         WriteOutcome.Swap _,
                         WriteOutcome.Increment _ ->
                         throw unknown;
@@ -91,6 +96,7 @@ final class WriteOutcomeResolver {
                 case WriteOutcome.Written _,
                         WriteOutcome.PartiallyWritten _,
                         WriteOutcome.PartiallyDeleted _,
+                        WriteOutcome.LeaseGranted _,
                         WriteOutcome.Swap _,
                         WriteOutcome.Batch _ ->
                         throw unknown;

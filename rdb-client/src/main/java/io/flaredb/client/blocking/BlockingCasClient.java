@@ -7,6 +7,7 @@ import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasKv;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.IncrementResult;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.VersionedEntry;
@@ -46,20 +47,20 @@ public final class BlockingCasClient implements CasKv {
     }
 
     @Override
-    public CasResult put(Bytes key, long expectedVersion, Bytes value) {
+    public CasResult put(Bytes key, long expectedVersion, Bytes value, Expiry expiry) {
         return FutureWaiter.write(
-                direct.put(key, expectedVersion, value), WriteOutcome.Swap::new, executor);
+                direct.put(key, expectedVersion, value, expiry), WriteOutcome.Swap::new, executor);
     }
 
     @Override
-    public long put(Bytes key, Bytes value) {
-        return FutureWaiter.write(direct.put(key, value), WriteOutcomes::swapped, executor);
+    public long put(Bytes key, Bytes value, Expiry expiry) {
+        return FutureWaiter.write(direct.put(key, value, expiry), WriteOutcomes::swapped, executor);
     }
 
     @Override
-    public IncrementResult increment(Bytes key, long delta) {
+    public IncrementResult increment(Bytes key, long delta, Expiry expiry) {
         return FutureWaiter.write(
-                direct.increment(key, delta), WriteOutcome.Increment::new, executor);
+                direct.increment(key, delta, expiry), WriteOutcome.Increment::new, executor);
     }
 
     @Override
@@ -79,10 +80,11 @@ public final class BlockingCasClient implements CasKv {
     }
 
     @Override
-    public VersionedValue update(Bytes key, Function<Optional<Bytes>, Bytes> change) {
+    public VersionedValue update(
+            Bytes key, Function<Optional<Bytes>, Bytes> change, Expiry expiry) {
         CallerRunsExecutor callerThread = new CallerRunsExecutor();
         return callerThread.runUntilDone(
-                direct.update(key, change, callerThread),
+                direct.update(key, change, expiry, callerThread),
                 written -> WriteOutcomes.swapped(written.version()),
                 executor);
     }

@@ -1,13 +1,18 @@
 package io.flaredb.client.operation;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.CasOperation;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.spi.ExpiryMapper;
+import io.flaredb.client.spi.KvMessageMapper;
 import io.flaredb.client.tso.Tso;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
@@ -21,6 +26,13 @@ final class ArgumentValidator {
 
     static void checkValue(Bytes value) {
         rejectIfInvalid(SizeLimits.valueProblem(value.size()));
+    }
+
+    static void checkExpiry(Expiry expiry) {
+        Objects.requireNonNull(expiry, "expiry");
+        if (expiry instanceof Expiry.After after) {
+            rejectIfInvalid(ExpiryLimits.keyTtlProblem(ExpiryMapper.toMillis(after.ttl())));
+        }
     }
 
     static void checkBatch(int entries, long sizeBytes) {
@@ -37,7 +49,11 @@ final class ArgumentValidator {
             if (operation instanceof CasOperation.Swap swap) {
                 checkValue(swap.value());
                 sizeBytes += swap.value().size();
+            } else if (operation instanceof CasOperation.Put put) {
+                checkValue(put.value());
+                sizeBytes += put.value().size();
             }
+            checkExpiry(KvMessageMapper.expiryOf(operation));
             if (!keys.add(key)) {
                 throw new InvalidRequestException(
                         "batch contains key " + key + " twice; use one operation per key");

@@ -9,6 +9,7 @@ import io.flaredb.client.AsyncCasKv;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.IncrementResult;
 import io.flaredb.client.ScanOptions;
 import io.flaredb.client.UnavailableException;
@@ -18,6 +19,7 @@ import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.retry.RetryableException;
+import io.flaredb.client.spi.ExpiryMapper;
 import io.flaredb.client.spi.KvMessageMapper;
 import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.spi.KvWrite;
@@ -29,7 +31,6 @@ import io.flaredb.proto.kv.CasGetRequest;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasIncrementRequest;
 import io.flaredb.proto.kv.CasPutRequest;
-import io.flaredb.proto.kv.CasPutResponse;
 import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.proto.kv.CompareAndDeleteRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
@@ -56,45 +57,6 @@ public final class AsyncCasClient implements AsyncCasKv {
     private final RetryLoop retry;
     private final PerKeyUpdateQueue updates;
     private final Executor functionExecutor;
-    private final CasRetryLoop.KeyAccess keyAccess =
-            new CasRetryLoop.KeyAccess() {
-                @Override
-                public CompletableFuture<Optional<VersionedValue>> get(
-                        Bytes key, Deadline deadline) {
-                    return read(key, deadline);
-                }
-
-                @Override
-                public CompletableFuture<CasResult> compareAndSwap(
-                        Bytes key,
-                        long expectedVersion,
-                        Bytes value,
-                        long updateId,
-                        Deadline deadline) {
-                    return kv.write(
-                            new KvWrite<>(
-                                    KvMethod.COMPARE_AND_SWAP,
-                                    List.of(key),
-                                    (region, id) ->
-                                            swapRequest(region, id, key, expectedVersion, value)
-                                                    .setUpdateId(updateId)
-                                                    .build(),
-                                    KvMessageMapper::toResult,
-                                    WriteOutcome.Swap::new),
-                            deadline);
-                }
-
-                @Override
-                public CompletableFuture<CasGetResponse> reserve(
-                        Bytes key, Reservation reservation, Deadline deadline) {
-                    return leaderKv.read(
-                            KvMethod.CAS_GET,
-                            key,
-                            region -> getRequest(region, key).setReservation(reservation).build(),
-                            (region, response) -> response,
-                            deadline);
-                }
-            };
 
     /**
      * Creates the client.
@@ -118,17 +80,19 @@ public final class AsyncCasClient implements AsyncCasKv {
     }
 
     @Override
-    public CompletableFuture<CasResult> put(Bytes key, long expectedVersion, Bytes value) {
+    public CompletableFuture<CasResult> put(
+            Bytes key, long expectedVersion, Bytes value, Expiry expiry) {
         return runner.start(
                 "cas_put",
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkValue(value);
+                    ArgumentValidator.checkExpiry(expiry);
                     return writeConditionally(
                             KvMethod.COMPARE_AND_SWAP,
                             key,
                             (region, id) ->
-                                    swapRequest(region, id, key, expectedVersion, value)
+                                    swapRequest(region, id, key, expectedVersion, value, expiry)
                                             .setWantCurrentValue(true)
                                             .build(),
                             deadline);
@@ -136,56 +100,84 @@ public final class AsyncCasClient implements AsyncCasKv {
     }
 
     private static CompareAndSwapRequest.Builder swapRequest(
-            RegionRef region, RequestId id, Bytes key, long expectedVersion, Bytes value) {
-        return CompareAndSwapRequest.newBuilder()
-                .setContext(region.context())
-                .setRequestId(id)
-                .setKey(toProto(key))
-                .setExpectedVersion(expectedVersion)
-                .setValue(toProto(value));
+            RegionRef region,
+            RequestId id,
+            Bytes key,
+            long expectedVersion,
+            Bytes value,
+            Expiry expiry) {
+        var request =
+                CompareAndSwapRequest.newBuilder()
+                        .setContext(region.context())
+                        .setRequestId(id)
+                        .setKey(toProto(key))
+                        .setExpectedVersion(expectedVersion)
+                        .setValue(toProto(value));
+        return ExpiryMapper.isChange(expiry)
+                ? request.setExpiry(ExpiryMapper.toProto(expiry))
+                : request;
+    }
+
+    private static CasPutRequest putRequest(
+            RegionRef region, RequestId id, Bytes key, Bytes value, Expiry expiry) {
+        var request =
+                CasPutRequest.newBuilder()
+                        .setContext(region.context())
+                        .setRequestId(id)
+                        .setKey(toProto(key))
+                        .setValue(toProto(value));
+        if (ExpiryMapper.isChange(expiry)) {
+            request.setExpiry(ExpiryMapper.toProto(expiry));
+        }
+        return request.build();
+    }
+
+    private static CasIncrementRequest incrementRequest(
+            RegionRef region, RequestId id, Bytes key, long delta, Expiry expiry) {
+        var request =
+                CasIncrementRequest.newBuilder()
+                        .setContext(region.context())
+                        .setRequestId(id)
+                        .setKey(toProto(key))
+                        .setDelta(delta);
+        if (ExpiryMapper.isChange(expiry)) {
+            request.setExpiry(ExpiryMapper.toProto(expiry));
+        }
+        return request.build();
     }
 
     @Override
-    public CompletableFuture<Long> put(Bytes key, Bytes value) {
+    public CompletableFuture<Long> put(Bytes key, Bytes value, Expiry expiry) {
         return runner.start(
                 "cas_put",
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkValue(value);
+                    ArgumentValidator.checkExpiry(expiry);
                     return kv.write(
                             new KvWrite<>(
                                     KvMethod.CAS_PUT,
                                     List.of(key),
-                                    (region, id) ->
-                                            CasPutRequest.newBuilder()
-                                                    .setContext(region.context())
-                                                    .setRequestId(id)
-                                                    .setKey(toProto(key))
-                                                    .setValue(toProto(value))
-                                                    .build(),
-                                    CasPutResponse::getVersion,
+                                    (region, id) -> putRequest(region, id, key, value, expiry),
+                                    KvMessageMapper::toVersion,
                                     WriteOutcomes::swapped),
                             deadline);
                 });
     }
 
     @Override
-    public CompletableFuture<IncrementResult> increment(Bytes key, long delta) {
+    public CompletableFuture<IncrementResult> increment(Bytes key, long delta, Expiry expiry) {
         return runner.start(
                 "cas_increment",
                 deadline -> {
                     ArgumentValidator.checkKey(key);
+                    ArgumentValidator.checkExpiry(expiry);
                     return kv.write(
                             new KvWrite<>(
                                     KvMethod.CAS_INCREMENT,
                                     List.of(key),
                                     (region, id) ->
-                                            CasIncrementRequest.newBuilder()
-                                                    .setContext(region.context())
-                                                    .setRequestId(id)
-                                                    .setKey(toProto(key))
-                                                    .setDelta(delta)
-                                                    .build(),
+                                            incrementRequest(region, id, key, delta, expiry),
                                     response -> KvMessageMapper.toResult(key, delta, response),
                                     WriteOutcome.Increment::new),
                             deadline);
@@ -302,18 +294,19 @@ public final class AsyncCasClient implements AsyncCasKv {
 
     @Override
     public CompletableFuture<VersionedValue> update(
-            Bytes key, Function<Optional<Bytes>, Bytes> change) {
-        return update(key, change, this::runFunction);
+            Bytes key, Function<Optional<Bytes>, Bytes> change, Expiry expiry) {
+        return update(key, change, expiry, this::runFunction);
     }
 
     /** Starts an update whose function runs on the given executor. */
     public CompletableFuture<VersionedValue> update(
-            Bytes key, Function<Optional<Bytes>, Bytes> change, Executor executor) {
+            Bytes key, Function<Optional<Bytes>, Bytes> change, Expiry expiry, Executor executor) {
         return runner.start(
                 "cas_update",
                 deadline -> {
                     ArgumentValidator.checkKey(key);
-                    return updates.run(keyAccess, executor, key, change, deadline);
+                    ArgumentValidator.checkExpiry(expiry);
+                    return updates.run(new UpdateAccess(expiry), executor, key, change, deadline);
                 });
     }
 
@@ -404,10 +397,54 @@ public final class AsyncCasClient implements AsyncCasKv {
     private static BatchReader.Chunk<VersionedValue> toChunk(CasBatchGetResponse response) {
         Map<Bytes, VersionedValue> found = new HashMap<>();
         for (var entry : response.getEntriesList()) {
-            found.put(
-                    toBytes(entry.getKey()),
-                    new VersionedValue(entry.getVersion(), toBytes(entry.getValue())));
+            found.put(toBytes(entry.getKey()), KvMessageMapper.toValue(entry));
         }
         return new BatchReader.Chunk<>(found, response.getKeysDone());
+    }
+
+    /** Sends the requests of one update. */
+    private final class UpdateAccess implements CasRetryLoop.KeyAccess {
+        private final Expiry expiry;
+
+        UpdateAccess(Expiry expiry) {
+            this.expiry = expiry;
+        }
+
+        @Override
+        public Expiry expiry() {
+            return expiry;
+        }
+
+        @Override
+        public CompletableFuture<Optional<VersionedValue>> get(Bytes key, Deadline deadline) {
+            return read(key, deadline);
+        }
+
+        @Override
+        public CompletableFuture<CasResult> compareAndSwap(
+                Bytes key, long expectedVersion, Bytes value, long updateId, Deadline deadline) {
+            return kv.write(
+                    new KvWrite<>(
+                            KvMethod.COMPARE_AND_SWAP,
+                            List.of(key),
+                            (region, id) ->
+                                    swapRequest(region, id, key, expectedVersion, value, expiry)
+                                            .setUpdateId(updateId)
+                                            .build(),
+                            KvMessageMapper::toResult,
+                            WriteOutcome.Swap::new),
+                    deadline);
+        }
+
+        @Override
+        public CompletableFuture<CasGetResponse> reserve(
+                Bytes key, Reservation reservation, Deadline deadline) {
+            return leaderKv.read(
+                    KvMethod.CAS_GET,
+                    key,
+                    region -> getRequest(region, key).setReservation(reservation).build(),
+                    (region, response) -> response,
+                    deadline);
+        }
     }
 }

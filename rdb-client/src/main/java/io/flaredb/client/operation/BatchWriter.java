@@ -3,7 +3,6 @@ package io.flaredb.client.operation;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.KeyValue;
-import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.spi.KvMessageMapper;
 import io.flaredb.client.spi.KvSender;
@@ -81,9 +80,7 @@ public final class BatchWriter {
                                             .build();
                                 },
                                 response -> response,
-                                response ->
-                                        new WriteOutcome.Batch(
-                                                KvMessageMapper.toResult(keys, response))),
+                                response -> KvMessageMapper.toOutcome(keys, response)),
                         deadline);
         return CrossRegionException.recover(
                 write, crossRegion -> reject(keys, operations, crossRegion));

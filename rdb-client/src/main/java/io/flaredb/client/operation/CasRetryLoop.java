@@ -3,6 +3,7 @@ package io.flaredb.client.operation;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasKv;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
@@ -42,6 +43,11 @@ final class CasRetryLoop {
 
     /** The requests that an update is made of. */
     interface KeyAccess {
+        /** Returns the expiry that {@link #compareAndSwap} gives the key. */
+        default Expiry expiry() {
+            return Expiry.keep();
+        }
+
         CompletableFuture<Optional<VersionedValue>> get(Bytes key, Deadline deadline);
 
         CompletableFuture<CasResult> compareAndSwap(
@@ -102,7 +108,7 @@ final class CasRetryLoop {
         return computeValue(Optional.of(expected.value()))
                 .handle((next, failure) -> {
                     if (failure == null) {
-                        return swap(expected.version(), next);
+                        return swap(expected, next);
                     }
                     // The expected value may be outdated, so run the function again on a fresh
                     // read. The exception is a function that may have written something itself,
@@ -119,10 +125,7 @@ final class CasRetryLoop {
         return (attempts == 0 ? keyAccess.get(key, deadline) : reserveAndRead())
                 .thenCompose(current ->
                         computeValue(current.map(VersionedValue::value))
-                                .thenCompose(next ->
-                                        swap(
-                                                current.map(VersionedValue::version).orElse(0L),
-                                                next)));
+                                .thenCompose(next -> swap(current.orElse(null), next)));
     }
 
     private CompletableFuture<Optional<VersionedValue>> reserveAndRead() {
@@ -177,11 +180,12 @@ final class CasRetryLoop {
                 functionExecutor);
     }
 
-    private CompletableFuture<VersionedValue> swap(long version, Bytes next) {
+    private CompletableFuture<VersionedValue> swap(@Nullable VersionedValue current, Bytes next) {
+        long version = current == null ? 0 : current.version();
         attempts++;
         return keyAccess
                 .compareAndSwap(key, version, next, updateId, deadline)
-                .thenCompose(result -> onResult(result, next));
+                .thenCompose(result -> onResult(result, current, next));
     }
 
     /** Calls the function. An unknown outcome of its own write is not the outcome of the update. */
@@ -201,7 +205,8 @@ final class CasRetryLoop {
         }
     }
 
-    private CompletableFuture<VersionedValue> onResult(CasResult result, Bytes written) {
+    private CompletableFuture<VersionedValue> onResult(
+            CasResult result, @Nullable VersionedValue previous, Bytes written) {
         mayHaveReservation = false; // the write has ended it
         if (result instanceof CasResult.Conflict) {
             lastAttemptNanos = System.nanoTime() - attemptStartNanos;
@@ -209,7 +214,21 @@ final class CasRetryLoop {
             return backOff().thenComposeAsync(unused -> run(), functionExecutor);
         }
         CasResult.Swapped swapped = (CasResult.Swapped) result;
-        return CompletableFuture.completedFuture(new VersionedValue(swapped.version(), written));
+        return CompletableFuture.completedFuture(withExpiry(swapped.version(), written, previous));
+    }
+
+    private VersionedValue withExpiry(
+            long version, Bytes value, @Nullable VersionedValue previous) {
+        Expiry expiry = keyAccess.expiry();
+        if (expiry instanceof Expiry.After after) {
+            return new VersionedValue(version, value, Optional.of(after.ttl()), Optional.empty());
+        }
+        if (expiry instanceof Expiry.WithLease lease) {
+            return new VersionedValue(version, value, Optional.empty(), Optional.of(lease.id()));
+        }
+        return expiry instanceof Expiry.Keep && previous != null
+                ? new VersionedValue(version, value, previous.ttl(), previous.lease())
+                : new VersionedValue(version, value);
     }
 
     private CompletableFuture<Void> backOff() {

@@ -7,6 +7,7 @@ import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.LeaseEndedException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
@@ -30,6 +31,8 @@ public final class OperationRunner {
     private static final Map<Class<?>, String> FAILURE_NAMES =
             Map.of(
                     InvalidRequestException.class,
+                    "invalid_request",
+                    LeaseEndedException.class,
                     "invalid_request",
                     RequestRejectedException.class,
                     "rejected",

@@ -49,7 +49,7 @@ record StoreMethod<Q, R>(
     private static <Q, R> StoreMethod<Q, R> describe(KvMethod<Q, R> method) {
         Effect effect =
                 switch (method.kind()) {
-                    case READ, RESOLVE -> Effect.NONE;
+                    case READ, REPEATABLE, RESOLVE -> Effect.NONE;
                     case WRITE -> Effect.WRITE;
                 };
         return new StoreMethod<>(

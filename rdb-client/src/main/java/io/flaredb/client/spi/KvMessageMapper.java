@@ -8,6 +8,7 @@ import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.CorruptionException;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.IncrementResult;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.KeyValue;
@@ -20,6 +21,7 @@ import io.flaredb.proto.kv.CasCheck;
 import io.flaredb.proto.kv.CasDelete;
 import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasIncrementResponse;
+import io.flaredb.proto.kv.CasPutResponse;
 import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.Incremented;
 import io.flaredb.proto.kv.ResolveWriteResponse;
@@ -47,17 +49,32 @@ public final class KvMessageMapper {
 
     public static io.flaredb.proto.kv.CasOperation toProto(CasOperation operation) {
         var message =
-                io.flaredb.proto.kv.CasOperation.newBuilder()
-                        .setKey(toProto(operation.key()))
-                        .setExpectedVersion(operation.expectedVersion());
+                io.flaredb.proto.kv.CasOperation.newBuilder().setKey(toProto(operation.key()));
+        if (operation instanceof CasOperation.Conditional conditional) {
+            message.setExpectedVersion(conditional.expectedVersion());
+        }
+        Expiry expiry = expiryOf(operation);
+        if (ExpiryMapper.isChange(expiry)) {
+            message.setExpiry(ExpiryMapper.toProto(expiry));
+        }
         if (operation instanceof CasOperation.Swap swap) {
             message.setSwap(toProto(swap.value()));
+        } else if (operation instanceof CasOperation.Put put) {
+            message.setPut(toProto(put.value()));
         } else if (operation instanceof CasOperation.Delete) {
             message.setDelete(CasDelete.getDefaultInstance());
         } else {
             message.setCheck(CasCheck.getDefaultInstance());
         }
         return message.build();
+    }
+
+    /** Returns the expiry that a batch operation gives its key. */
+    public static Expiry expiryOf(CasOperation operation) {
+        if (operation instanceof CasOperation.Swap swap) {
+            return swap.expiry();
+        }
+        return operation instanceof CasOperation.Put put ? put.expiry() : Expiry.keep();
     }
 
     public static Bytes toBytes(ByteString bytes) {
@@ -74,18 +91,43 @@ public final class KvMessageMapper {
 
     public static VersionedEntry toEntry(io.flaredb.proto.kv.VersionedEntry entry) {
         return new VersionedEntry(
-                toBytes(entry.getKey()), entry.getVersion(), toBytes(entry.getValue()));
+                toBytes(entry.getKey()),
+                entry.getVersion(),
+                toBytes(entry.getValue()),
+                ExpiryMapper.toTtl(entry.hasTtlMs(), entry.getTtlMs()),
+                ExpiryMapper.toLease(entry.getLeaseId()));
+    }
+
+    public static VersionedValue toValue(io.flaredb.proto.kv.VersionedEntry entry) {
+        return new VersionedValue(
+                entry.getVersion(),
+                toBytes(entry.getValue()),
+                ExpiryMapper.toTtl(entry.hasTtlMs(), entry.getTtlMs()),
+                ExpiryMapper.toLease(entry.getLeaseId()));
     }
 
     public static Optional<VersionedValue> toValue(CasGetResponse response) {
         return response.getVersion() == 0
                 ? Optional.empty()
                 : Optional.of(
-                        new VersionedValue(response.getVersion(), toBytes(response.getValue())));
+                        new VersionedValue(
+                                response.getVersion(),
+                                toBytes(response.getValue()),
+                                ExpiryMapper.toTtl(response.hasTtlMs(), response.getTtlMs()),
+                                ExpiryMapper.toLease(response.getLeaseId())));
+    }
+
+    /** Returns the new version from the response to an unconditional put. */
+    public static long toVersion(CasPutResponse response) {
+        if (response.hasLeaseEnded()) {
+            throw ExpiryMapper.cannotAttach();
+        }
+        return response.getVersion();
     }
 
     public static CasResult toResult(CompareAndSwapResponse response) {
         return switch (response.getResultCase()) {
+            case LEASE_ENDED -> throw ExpiryMapper.cannotAttach();
             case SWAPPED -> new CasResult.Swapped(response.getSwapped().getVersion());
             case CONFLICT -> {
                 var conflict = response.getConflict();
@@ -102,6 +144,7 @@ public final class KvMessageMapper {
     /** Converts the response to a CAS batch, given the batch's keys in request order. */
     public static CasBatchResult toResult(List<Bytes> keys, CasBatchResponse response) {
         return switch (response.getResultCase()) {
+            case LEASE_ENDED -> throw ExpiryMapper.cannotAttach();
             case SWAPPED -> new CasBatchResult.Swapped(versionsByKey(keys, response.getSwapped()));
             case CONFLICT ->
                     new CasBatchResult.Conflict(versionsByKey(keys, response.getConflict()));
@@ -117,6 +160,7 @@ public final class KvMessageMapper {
     public static IncrementResult toResult(Bytes key, long delta, CasIncrementResponse response) {
         return switch (response.getResultCase()) {
             case INCREMENTED -> toResult(response.getIncremented());
+            case LEASE_ENDED -> throw ExpiryMapper.cannotAttach();
             case NOT_AN_INTEGER ->
                     throw new InvalidRequestException(
                             "cannot increment key "
@@ -160,19 +204,34 @@ public final class KvMessageMapper {
     /** Converts the outcome of a resolved write, given the write's keys in request order. */
     public static WriteOutcome toOutcome(List<Bytes> keys, ResolveWriteResponse response) {
         return switch (response.getOutcomeCase()) {
-            case NOT_APPLIED -> new WriteOutcome.NotApplied();
+            case NOT_APPLIED, LEASE_ENDED -> new WriteOutcome.NotApplied();
             case WRITTEN -> new WriteOutcome.Written();
-            case SWAP -> new WriteOutcome.Swap(toResult(response.getSwap()));
-            case BATCH -> new WriteOutcome.Batch(toResult(keys, response.getBatch()));
+            case SWAP ->
+                    response.getSwap().hasLeaseEnded()
+                            ? new WriteOutcome.NotApplied()
+                            : new WriteOutcome.Swap(toResult(response.getSwap()));
+            case BATCH -> toOutcome(keys, response.getBatch());
             case INCREMENT -> toOutcome(response.getIncrement());
+            case LEASE_GRANT ->
+                    response.getLeaseGrant().hasLeaseId()
+                            ? new WriteOutcome.LeaseGranted(
+                                    ExpiryMapper.toLeaseId(response.getLeaseGrant().getLeaseId()))
+                            : new WriteOutcome.NotApplied();
             case OUTCOME_NOT_SET -> throw missingResult();
         };
+    }
+
+    /** Converts the response to a CAS batch that has arrived after the deadline. */
+    public static WriteOutcome toOutcome(List<Bytes> keys, CasBatchResponse response) {
+        return response.hasLeaseEnded()
+                ? new WriteOutcome.NotApplied()
+                : new WriteOutcome.Batch(toResult(keys, response));
     }
 
     private static WriteOutcome toOutcome(CasIncrementResponse response) {
         return switch (response.getResultCase()) {
             case INCREMENTED -> new WriteOutcome.Increment(toResult(response.getIncremented()));
-            case NOT_AN_INTEGER, OVERFLOW -> new WriteOutcome.NotApplied();
+            case NOT_AN_INTEGER, OVERFLOW, LEASE_ENDED -> new WriteOutcome.NotApplied();
             case RESULT_NOT_SET -> throw missingResult();
         };
     }

@@ -223,6 +223,54 @@ public final class KvMethod<Q, R> {
                     CountResponse::hasRegionError,
                     CountResponse::getRegionError);
 
+    public static final KvMethod<LeaseGrantRequest, LeaseGrantResponse> LEASE_GRANT =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getLeaseGrantMethod(),
+                    LeaseGrantRequest::getContext,
+                    LeaseGrantResponse::hasRegionError,
+                    LeaseGrantResponse::getRegionError);
+
+    public static final KvMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse> LEASE_KEEP_ALIVE =
+            define(
+                    Kind.REPEATABLE,
+                    FlareKvGrpc.getLeaseKeepAliveMethod(),
+                    LeaseKeepAliveRequest::getContext,
+                    LeaseKeepAliveResponse::hasRegionError,
+                    LeaseKeepAliveResponse::getRegionError);
+
+    public static final KvMethod<LeaseRevokeRequest, LeaseRevokeResponse> LEASE_REVOKE =
+            define(
+                    Kind.WRITE,
+                    FlareKvGrpc.getLeaseRevokeMethod(),
+                    LeaseRevokeRequest::getContext,
+                    LeaseRevokeResponse::hasRegionError,
+                    LeaseRevokeResponse::getRegionError);
+
+    public static final KvMethod<LeaseGetRequest, LeaseGetResponse> LEASE_GET =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getLeaseGetMethod(),
+                    LeaseGetRequest::getContext,
+                    LeaseGetResponse::hasRegionError,
+                    LeaseGetResponse::getRegionError);
+
+    public static final KvMethod<LeaseKeysRequest, LeaseKeysResponse> LEASE_KEYS =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getLeaseKeysMethod(),
+                    LeaseKeysRequest::getContext,
+                    LeaseKeysResponse::hasRegionError,
+                    LeaseKeysResponse::getRegionError);
+
+    public static final KvMethod<LeaseReleaseRequest, LeaseReleaseResponse> LEASE_RELEASE =
+            define(
+                    Kind.REPEATABLE,
+                    FlareKvGrpc.getLeaseReleaseMethod(),
+                    LeaseReleaseRequest::getContext,
+                    LeaseReleaseResponse::hasRegionError,
+                    LeaseReleaseResponse::getRegionError);
+
     public static final KvMethod<ResolveWriteRequest, ResolveWriteResponse> RESOLVE_WRITE =
             define(
                     Kind.RESOLVE,
@@ -237,6 +285,8 @@ public final class KvMethod<Q, R> {
         READ,
         /** Changes keys. Safe to retry with the same request ID. */
         WRITE,
+        /** Changes state, but has no request ID because it is always safe to retry. */
+        REPEATABLE,
         /** Resolves and fences an earlier write. Changes no keys and is always safe to retry. */
         RESOLVE
     }

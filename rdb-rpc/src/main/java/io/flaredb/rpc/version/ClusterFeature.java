@@ -11,7 +11,9 @@ public enum ClusterFeature {
     /** The placement driver stores users and roles. */
     USERS_AND_ROLES(2, "users and roles"),
     /** Log commands and deduplication records name the user that owns a session. */
-    SESSION_OWNERS(2, "per-user sessions");
+    SESSION_OWNERS(2, "per-user sessions"),
+    /** The log commands, stored formats and RPCs of TTLs, leases and watches. */
+    EXPIRY_AND_WATCH(3, "TTLs, leases and watches");
 
     private final int since;
     private final String description;

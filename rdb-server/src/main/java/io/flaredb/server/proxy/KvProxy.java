@@ -206,7 +206,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                         ? writers.getUnchecked(caller.name())
                         : cluster.kv(id);
             }
-            case RESOLVE -> cluster.kv();
+            case REPEATABLE, RESOLVE -> cluster.kv();
         };
     }
 

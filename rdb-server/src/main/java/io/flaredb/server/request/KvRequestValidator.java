@@ -83,6 +83,9 @@ final class KvRequestValidator {
                         case SWAP -> new CasStep.Swap(key, expected, value(operation.getSwap()));
                         case DELETE -> new CasStep.Delete(key, expected);
                         case CHECK -> new CasStep.Check(key, expected);
+                        case PUT ->
+                                throw new IllegalArgumentException(
+                                        "this store does not support a put in a batch");
                         case CHANGE_NOT_SET ->
                                 throw new IllegalArgumentException(
                                         "the operation on key %s has no change; set swap, delete or check"

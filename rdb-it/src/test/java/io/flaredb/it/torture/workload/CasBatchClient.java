@@ -82,14 +82,20 @@ final class CasBatchClient {
                                     .allMatch(each ->
                                             switch (each) {
                                                 case CasOperation.Swap swap -> true;
+                                                case CasOperation.Put put -> true;
                                                 case CasOperation.Delete delete ->
                                                         is(versions, each, 0);
                                                 case CasOperation.Check check ->
-                                                        is(versions, each, each.expectedVersion());
+                                                        is(versions, each, check.expectedVersion());
                                             });
                     case CasBatchResult.Conflict(Map<Bytes, Long> versions) ->
                             !operations.stream()
-                                    .allMatch(each -> is(versions, each, each.expectedVersion()));
+                                    .allMatch(each ->
+                                            !(each instanceof CasOperation.Conditional conditional)
+                                                    || is(
+                                                            versions,
+                                                            each,
+                                                            conditional.expectedVersion()));
                 };
         if (!possible) {
             throw new IllegalStateException(
@@ -157,6 +163,7 @@ final class CasBatchClient {
             case WriteOutcome.PartiallyDeleted part -> throw unexpected(part);
             case WriteOutcome.Swap swap -> throw unexpected(swap);
             case WriteOutcome.Increment increment -> throw unexpected(increment);
+            case WriteOutcome.LeaseGranted granted -> throw unexpected(granted);
         };
     }
 

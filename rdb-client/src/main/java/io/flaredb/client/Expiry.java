@@ -1,0 +1,65 @@
+package io.flaredb.client;
+
+import io.flaredb.client.lease.LeaseId;
+import java.time.Duration;
+import java.util.Objects;
+
+/**
+ * Specifies when the CAS key that a write changes is deleted. A key has a TTL, a lease or neither.
+ * A write that has a conflict does not change the expiry.
+ *
+ * <p>A key is never deleted early. It remains visible until its region has deleted it, which is
+ * late while the region has no leader. The version of an expired key is never reused.
+ */
+public sealed interface Expiry {
+    /** Keeps the key's deadline or lease. */
+    record Keep() implements Expiry {}
+
+    /** Removes the key's TTL or lease. */
+    record None() implements Expiry {}
+
+    /** Deletes the key {@code ttl} after the write. */
+    record After(Duration ttl) implements Expiry {
+        public After {
+            Objects.requireNonNull(ttl, "ttl");
+        }
+    }
+
+    /** Deletes the key when the lease ends. */
+    record WithLease(LeaseId id) implements Expiry {
+        public WithLease {
+            Objects.requireNonNull(id, "id");
+        }
+    }
+
+    /**
+     * Returns the default, which keeps the key's deadline or lease. The TTL does not restart. A key
+     * that the write creates does not expire.
+     */
+    static Expiry keep() {
+        return new Keep();
+    }
+
+    /** Returns an expiry that removes the key's TTL or lease. */
+    static Expiry none() {
+        return new None();
+    }
+
+    /**
+     * Returns an expiry that deletes the key after a time to live.
+     *
+     * @param ttl between 1 ms and 10 years, rounded up to milliseconds. Otherwise the write fails
+     *     with {@link InvalidRequestException}.
+     */
+    static Expiry after(Duration ttl) {
+        return new After(ttl);
+    }
+
+    /**
+     * Returns an expiry that attaches the key to a lease. The write fails with {@link
+     * LeaseEndedException} if the lease has ended.
+     */
+    static Expiry lease(LeaseId id) {
+        return new WithLease(id);
+    }
+}

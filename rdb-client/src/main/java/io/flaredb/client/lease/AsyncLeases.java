@@ -1,0 +1,27 @@
+package io.flaredb.client.lease;
+
+import io.flaredb.client.AsyncRawKv;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+
+/** The non-blocking form of {@link Leases}. Its futures behave like those of {@link AsyncRawKv}. */
+public interface AsyncLeases {
+    /** Grants a lease that this client renews automatically. See {@link Leases#grant}. */
+    CompletableFuture<Lease> grant(Duration ttl);
+
+    /** Grants a lease that the caller must renew. See {@link Leases#grantUnmanaged}. */
+    CompletableFuture<LeaseId> grantUnmanaged(Duration ttl);
+
+    /** Starts renewing an existing lease automatically. See {@link Leases#keepAlive}. */
+    CompletableFuture<Lease> keepAlive(LeaseId id);
+
+    /** Renews a lease once and returns its TTL. See {@link Leases#renew}. */
+    CompletableFuture<Duration> renew(LeaseId id);
+
+    /** Ends a lease and deletes its keys. See {@link Leases#revoke}. */
+    CompletableFuture<Void> revoke(LeaseId id);
+
+    /** Reads the state and the keys of a lease. See {@link Leases#inspect}. */
+    CompletableFuture<Optional<LeaseInfo>> inspect(LeaseId id);
+}
