@@ -5,6 +5,7 @@ import io.flaredb.client.auth.Auth;
 import io.flaredb.client.factory.DefaultFlareDb;
 import io.flaredb.client.factory.EmbeddedLoader;
 import io.flaredb.client.tso.Tso;
+import io.flaredb.client.watch.Watches;
 import java.nio.file.Path;
 import java.util.Objects;
 
@@ -71,6 +72,9 @@ public interface FlareDb extends AutoCloseable {
     /** Returns the compare-and-swap key space, in which every key has a version. */
     CasKv cas();
 
+    /** Returns the interface for watching the changes of CAS keys. */
+    Watches watches();
+
     /** Returns the timestamp oracle. */
     Tso tso();
 
@@ -86,7 +90,7 @@ public interface FlareDb extends AutoCloseable {
      *
      * <p>Wait for asynchronous writes before closing. In-flight requests to a cluster fail: writes
      * that may have been sent with {@link OutcomeUnknownException}, and all other requests with
-     * {@link UnavailableException}.
+     * {@link UnavailableException}. Open watches end with an error.
      */
     @Override
     void close();

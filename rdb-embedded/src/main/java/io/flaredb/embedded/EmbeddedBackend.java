@@ -19,6 +19,7 @@ import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.ClusterInfoMapper;
 import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.spi.SchedulingBackend;
+import io.flaredb.client.spi.WatchTransport;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.pd.driver.PlacementDriver;
 import io.flaredb.pd.replication.PdNode;
@@ -59,6 +60,11 @@ final class EmbeddedBackend implements Backend {
     @Override
     public KvSender kv() {
         return kv;
+    }
+
+    @Override
+    public WatchTransport watches() {
+        return (key, request, deadline) -> requiresCluster();
     }
 
     @Override

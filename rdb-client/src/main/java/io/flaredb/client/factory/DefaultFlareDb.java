@@ -11,12 +11,14 @@ import io.flaredb.client.blocking.BlockingCasClient;
 import io.flaredb.client.blocking.BlockingClusterClient;
 import io.flaredb.client.blocking.BlockingRawClient;
 import io.flaredb.client.blocking.BlockingTsoClient;
+import io.flaredb.client.blocking.BlockingWatchClient;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.operation.AsyncAuthClient;
 import io.flaredb.client.operation.AsyncCasClient;
 import io.flaredb.client.operation.AsyncClusterClient;
 import io.flaredb.client.operation.AsyncRawClient;
 import io.flaredb.client.operation.AsyncTsoClient;
+import io.flaredb.client.operation.AsyncWatchClient;
 import io.flaredb.client.operation.OperationRunner;
 import io.flaredb.client.operation.PerKeyUpdateQueue;
 import io.flaredb.client.remote.RemoteBackend;
@@ -25,6 +27,8 @@ import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.transport.ClientIdentity;
 import io.flaredb.client.tso.Tso;
+import io.flaredb.client.watch.Watches;
+import io.flaredb.client.watcher.WatchManager;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 
@@ -36,6 +40,8 @@ public final class DefaultFlareDb implements FlareDb {
     private final OperationRunner.Lifecycle lifecycle;
     private final RawKv raw;
     private final CasKv cas;
+    private final WatchManager watchManager;
+    private final Watches watches;
     private final Tso tso;
     private final Cluster cluster;
     private final Auth auth;
@@ -102,6 +108,11 @@ public final class DefaultFlareDb implements FlareDb {
                         new AsyncCasClient(kv, kv, dispatching, retry, updates, executor),
                         executor,
                         staleCas);
+        this.watchManager = new WatchManager(backend, timer, options.metrics());
+        this.watches =
+                new BlockingWatchClient(
+                        new AsyncWatchClient(watchManager, direct),
+                        new AsyncWatchClient(watchManager, dispatching));
         this.tso =
                 new BlockingTsoClient(
                         new AsyncTsoClient(backend, direct),
@@ -127,6 +138,11 @@ public final class DefaultFlareDb implements FlareDb {
     }
 
     @Override
+    public Watches watches() {
+        return watches;
+    }
+
+    @Override
     public Tso tso() {
         return tso;
     }
@@ -144,6 +160,7 @@ public final class DefaultFlareDb implements FlareDb {
     @Override
     public void close() {
         lifecycle.close();
+        watchManager.close();
         retry.close();
         backend.close();
         timer.close();

@@ -24,4 +24,20 @@ public interface ClientMetrics {
 
     /** A request to a store or to the placement driver is being retried or hedged. */
     default void requestRetried() {}
+
+    /** A watch has been started. {@link #watchEnded} follows at most once. */
+    default void watchStarted() {}
+
+    /** A watch has been closed or has failed. */
+    default void watchEnded() {}
+
+    /**
+     * A watch is delivering an event.
+     *
+     * @param resync whether the event reports that history was unavailable
+     */
+    default void watchEventDelivered(boolean resync) {}
+
+    /** A watch has lost its stream to one region and is reconnecting. */
+    default void watchDisconnected() {}
 }

@@ -29,6 +29,10 @@ public final class MicrometerMetrics implements ClientMetrics {
     private final Tags tags;
     private final LongAdder inFlight = new LongAdder();
     private final Counter retries;
+    private final LongAdder watches = new LongAdder();
+    private final Counter watchEvents;
+    private final Counter watchResyncs;
+    private final Counter watchDisconnects;
 
     /** The timers by operation and result. */
     private final Map<String, Map<String, Timer>> timers = new ConcurrentHashMap<>();
@@ -46,6 +50,16 @@ public final class MicrometerMetrics implements ClientMetrics {
                         .description("Requests that were retried or hedged")
                         .tags(tags)
                         .register(registry);
+        this.watchEvents = counter("flaredb.client.watch.events", "Events that watches delivered");
+        this.watchResyncs =
+                counter("flaredb.client.watch.resyncs", "Resync events that watches delivered");
+        this.watchDisconnects =
+                counter("flaredb.client.watch.disconnects", "Region streams that watches lost");
+        Gauge.builder("flaredb.client.watches", watches, LongAdder::sum)
+                .description("Open watches")
+                .tags(tags)
+                .strongReference(true)
+                .register(registry);
         Gauge.builder("flaredb.client.in.flight", inFlight, LongAdder::sum)
                 .description("Operations that have started and not completed")
                 .tags(tags)
@@ -69,6 +83,33 @@ public final class MicrometerMetrics implements ClientMetrics {
     @Override
     public void requestRetried() {
         retries.increment();
+    }
+
+    @Override
+    public void watchStarted() {
+        watches.increment();
+    }
+
+    @Override
+    public void watchEnded() {
+        watches.decrement();
+    }
+
+    @Override
+    public void watchEventDelivered(boolean resync) {
+        watchEvents.increment();
+        if (resync) {
+            watchResyncs.increment();
+        }
+    }
+
+    @Override
+    public void watchDisconnected() {
+        watchDisconnects.increment();
+    }
+
+    private Counter counter(String name, String description) {
+        return Counter.builder(name).description(description).tags(tags).register(registry);
     }
 
     private Timer register(String operation, String result) {

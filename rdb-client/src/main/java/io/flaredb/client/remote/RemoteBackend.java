@@ -24,6 +24,7 @@ import io.flaredb.client.spi.AuthBackend;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.KvSender;
 import io.flaredb.client.spi.SchedulingBackend;
+import io.flaredb.client.spi.WatchTransport;
 import io.flaredb.client.transport.Addresses;
 import io.flaredb.client.transport.ChannelPool;
 import io.flaredb.client.transport.ClientIdentity;
@@ -48,6 +49,7 @@ public final class RemoteBackend implements Backend {
     private final RetryLoop retry;
     private final PlacementClient placement;
     private final RemoteKvSender kv;
+    private final WatchTransport watches;
     private final RegionAdmin admin;
     private final StoreAdmin storeAdmin;
     private final RecoveryClient recovery;
@@ -75,6 +77,7 @@ public final class RemoteBackend implements Backend {
         this.kv =
                 new RemoteKvSender(
                         regions, new IdempotentWriter(locator, stores, regions, retry), null);
+        this.watches = new RemoteWatchTransport(channels, locator, stores, retry, timer);
         this.admin = new RegionAdmin(locator, regions, stores, retry);
         this.recovery = new RecoveryClient(placement, retry);
         this.storeAdmin = new StoreAdmin(placement, channels, retry);
@@ -105,6 +108,11 @@ public final class RemoteBackend implements Backend {
     /** Restricts this backend to one cluster. Call it before the first operation. */
     public void bindTo(long clusterId) {
         placement.pinClusterId(clusterId);
+    }
+
+    @Override
+    public WatchTransport watches() {
+        return watches;
     }
 
     @Override

@@ -281,7 +281,8 @@ final class StoreRpcClient {
         }
     }
 
-    private RuntimeException callFailed(
+    /** Updates the routes and the store's health, and returns the attempt's failure. */
+    RuntimeException callFailed(
             Route route,
             StoreMethod<?, ?> method,
             CallFailedException failed,
@@ -378,7 +379,7 @@ final class StoreRpcClient {
      * Updates the routes after a region error and returns the attempt's failure. The request had no
      * effect.
      */
-    private RuntimeException handleRegionError(Route route, RegionError error, RetryState state) {
+    RuntimeException handleRegionError(Route route, RegionError error, RetryState state) {
         return switch (error.getKindCase()) {
             case NOT_LEADER -> {
                 long leader = error.getNotLeader().getLeader().getStoreId();

@@ -25,6 +25,8 @@ public interface Backend extends AutoCloseable {
     /** Returns the sender for all key-value requests. */
     KvSender kv();
 
+    WatchTransport watches();
+
     SchedulingBackend scheduling();
 
     AuthBackend auth();

@@ -26,7 +26,7 @@ public interface Watches {
     /**
      * Starts a watch and returns when it is established in all regions of the range. The watch
      * delivers every change that is committed after this method has returned. The listener may
-     * receive events before this method returns, even if it then throws.
+     * receive its first events just before this method returns.
      *
      * @throws InvalidRequestException if the range is empty or a bound is too long, or if the
      *     cursor belongs to another cluster or another range

@@ -1,0 +1,54 @@
+package io.flaredb.client.blocking;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.operation.AsyncWatchClient;
+import io.flaredb.client.watch.AsyncWatches;
+import io.flaredb.client.watch.Watch;
+import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.client.watch.WatchListener;
+import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.client.watch.Watches;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Flow;
+
+/** Implements {@link Watches} by waiting for the futures of {@link AsyncWatches}. Thread-safe. */
+public final class BlockingWatchClient implements Watches {
+    private final AsyncWatches direct;
+    private final AsyncWatchClient async;
+
+    public BlockingWatchClient(AsyncWatches direct, AsyncWatchClient async) {
+        this.direct = direct;
+        this.async = async;
+    }
+
+    @Override
+    public Watch watch(KeyRange range, WatchOptions options, WatchListener listener) {
+        return await(direct.watch(range, options, listener));
+    }
+
+    @Override
+    public Watch watch(Bytes key, WatchOptions options, WatchListener listener) {
+        return await(direct.watch(key, options, listener));
+    }
+
+    private static Watch await(CompletableFuture<Watch> future) {
+        try {
+            return FutureWaiter.read(future);
+        } catch (RuntimeException e) { // after an interrupt, the caller cannot close the watch
+            future.cancel(false);
+            future.thenAccept(Watch::close);
+            throw e;
+        }
+    }
+
+    @Override
+    public Flow.Publisher<WatchEvent> publisher(KeyRange range, WatchOptions options) {
+        return async.publisher(range, options);
+    }
+
+    @Override
+    public AsyncWatches async() {
+        return async;
+    }
+}
