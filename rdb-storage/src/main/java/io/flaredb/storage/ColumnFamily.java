@@ -18,12 +18,16 @@ import org.jspecify.annotations.Nullable;
 public enum ColumnFamily {
     /** Raw entries: user key to value. RocksDB requires the name {@code default}. */
     RAW("default", Scope.USER_KEY),
-    /** CAS entries: user key to {@code [u64 big-endian version][value]}. */
+    /** CAS entries: user key to version, expiry and value. */
     CAS("cas", Scope.USER_KEY),
     /** Store and region metadata. */
     RAFT_STATE("raft_state", Scope.LOCAL),
     /** The state machine's deduplication records, which are opaque to the storage engine. */
-    REQUESTS("requests", Scope.REGION);
+    REQUESTS("requests", Scope.REGION),
+    /** An index of the CAS keys that expire: user key to deadline or lease ID. */
+    EXPIRY("expiry", Scope.USER_KEY),
+    /** Leases, which are opaque to the storage engine. A lease ID is routed like a user key. */
+    LEASES("leases", Scope.USER_KEY);
 
     /** How the keys of a column family are assigned to regions. */
     public enum Scope {
@@ -49,6 +53,15 @@ public enum ColumnFamily {
     /** Returns the column families that make up a region's replicated data, in a fixed order. */
     public static List<ColumnFamily> replicated() {
         return REPLICATED;
+    }
+
+    /**
+     * Returns whether a data directory gets this column family only when it first stores expiry or
+     * watch state. Until then the column family counts as empty, and the previous release can still
+     * open the directory.
+     */
+    public boolean isCreatedOnDemand() {
+        return this == EXPIRY || this == LEASES;
     }
 
     public Scope scope() {

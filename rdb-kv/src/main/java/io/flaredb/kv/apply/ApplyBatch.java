@@ -12,7 +12,9 @@ import io.flaredb.kv.session.SessionStore;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.meta.RegionVariable;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -30,10 +32,12 @@ public final class ApplyBatch implements AutoCloseable {
     private final SessionStore sessions;
     private final @Nullable ApplyObserver observer;
     private final List<KvChange> changes = new ArrayList<>();
+    private final List<ExpiryObserver> expiryObservers;
     private final CommandExecutor executor;
     private @Nullable SessionDelta delta; // null until a command uses a session
     private long index;
     private long position;
+    private boolean stamped;
     private boolean committed;
 
     ApplyBatch(
@@ -41,7 +45,9 @@ public final class ApplyBatch implements AutoCloseable {
             RegionId region,
             KeyRange range,
             SessionStore sessions,
-            @Nullable ApplyObserver observer) {
+            @Nullable ApplyObserver observer,
+            List<ExpiryObserver> expiryObservers) {
+        this.expiryObservers = expiryObservers;
         this.storage = storage;
         this.sessions = sessions;
         this.observer = observer;
@@ -96,12 +102,30 @@ public final class ApplyBatch implements AutoCloseable {
         delta().expireAll(nowMillis);
     }
 
+    /** Applies a timestamp. The region time never decreases. */
+    void advanceRegionTime(long regionTimeMillis) {
+        storage.raise(RegionVariable.REGION_TIME, regionTimeMillis);
+        stamped = true;
+    }
+
+    /** Executes {@link RaftCommand.Expire}. */
+    void expire(RaftCommand.Expire command) {
+
+        command.keys().forEach(key -> executor.expireIfDue(index, key));
+    }
+
+    /** Executes {@link RaftCommand.ExpireAttached}. */
+    void expire(RaftCommand.ExpireAttached command) {
+        command.attachments()
+                .forEach(each -> executor.expireIfAttached(index, each.key(), each.leaseId()));
+    }
+
     /** Executes {@link RaftCommand.RaiseVersionBase}. */
     void raiseVersionBase(long base) {
         storage.raiseVersionBase(base);
     }
 
-    /** Writes a CAS key's current value again, if the key exists. */
+    /** Writes a CAS key's current value again, if the key exists. The key keeps its expiry. */
     void renewVersion(Bytes key) {
         CasValue current = storage.getVersioned(key);
         if (current != null) {
@@ -144,8 +168,20 @@ public final class ApplyBatch implements AutoCloseable {
         if (delta != null) {
             delta.committed();
         }
+        notifyExpiryObservers();
         if (observer != null && !changes.isEmpty()) {
             observer.onApplied(Collections.unmodifiableList(changes));
+        }
+    }
+
+    private void notifyExpiryObservers() {
+        if (stamped) {
+            long regionTimeMillis = storage.variable(RegionVariable.REGION_TIME);
+            expiryObservers.forEach(each -> each.onRegionTime(regionTimeMillis));
+        }
+        List<ExpiryUpdate> updates = storage.expiryUpdates();
+        if (!updates.isEmpty()) {
+            expiryObservers.forEach(each -> each.onExpiryUpdates(updates));
         }
     }
 

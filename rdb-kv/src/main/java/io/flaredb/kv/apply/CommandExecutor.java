@@ -10,6 +10,7 @@ import io.flaredb.storage.cas.CasBatchOutcome;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageBatch;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
@@ -72,14 +73,19 @@ final class CommandExecutor {
                 emitDeleteRange(index, KvChange.Space.RAW, range);
                 yield WRITTEN;
             }
-            case Command.CasPut(Bytes key, Bytes value) -> {
-                long version = batch.putVersioned(key, value);
+            case Command.CasPut(Bytes key, Bytes value, ExpiryChange expiry) -> {
+                long version = batch.putVersioned(key, value, expiry);
                 emitPut(index, KvChange.Space.CAS, key, version, value);
                 yield new CommandResult.Swapped(version);
             }
-            case Command.CasIncrement(Bytes key, long delta) -> increment(index, key, delta);
-            case Command.CompareAndSwap(Bytes key, long expected, Bytes value) -> {
-                CasOutcome outcome = batch.compareAndSwap(key, expected, value);
+            case Command.CasIncrement(Bytes key, long delta, ExpiryChange expiry) ->
+                    increment(index, key, delta, expiry);
+            case Command.CompareAndSwap(
+                            Bytes key,
+                            long expected,
+                            Bytes value,
+                            ExpiryChange expiry) -> {
+                CasOutcome outcome = batch.compareAndSwap(key, expected, value, expiry);
                 if (outcome instanceof CasOutcome.Swapped(long version)) {
                     emitPut(index, KvChange.Space.CAS, key, version, value);
                 }
@@ -98,14 +104,31 @@ final class CommandExecutor {
                 emitDeleteRange(index, KvChange.Space.CAS, range);
                 yield WRITTEN;
             }
+            case Command.RejectEndedLease(Bytes leaseId) -> new CommandResult.LeaseEnded(leaseId);
         };
+    }
+
+    /** Deletes a CAS key if its deadline has passed. */
+    void expireIfDue(long index, Bytes key) {
+        emitExpire(index, key, batch.expireIfDue(key));
+    }
+
+    /** Deletes a CAS key if it is attached to the lease. */
+    void expireIfAttached(long index, Bytes key, Bytes leaseId) {
+        emitExpire(index, key, batch.expireIfAttached(key, leaseId));
+    }
+
+    private void emitExpire(long index, Bytes key, long version) {
+        if (changes != null && version != 0) {
+            changes.add(new KvChange.Expire(region, index, key, version));
+        }
     }
 
     /**
      * Returns a failure as a result instead of throwing, so that it is stored for deduplication.
      * Otherwise a delayed duplicate could succeed after the client has received the failure.
      */
-    private CommandResult increment(long index, Bytes key, long delta) {
+    private CommandResult increment(long index, Bytes key, long delta, ExpiryChange expiry) {
         CasValue current = batch.getVersioned(key);
         OptionalLong parsed = current == null ? OptionalLong.of(0) : parseInteger(current.value());
         if (parsed.isEmpty()) {
@@ -118,7 +141,7 @@ final class CommandExecutor {
             return new CommandResult.Overflow(parsed.getAsLong());
         }
         Bytes value = Bytes.utf8(Long.toString(sum));
-        long version = batch.putVersioned(key, value);
+        long version = batch.putVersioned(key, value, expiry);
         emitPut(index, KvChange.Space.CAS, key, version, value);
         return new CommandResult.Incremented(version, sum);
     }
@@ -146,8 +169,13 @@ final class CommandExecutor {
         }
         for (int i = 0; i < steps.size(); i++) {
             switch (steps.get(i)) {
-                case CasStep.Swap(Bytes key, long _, Bytes value) ->
-                        emitPut(index, KvChange.Space.CAS, key, outcome.versions().get(i), value);
+                case CasStep.Write write ->
+                        emitPut(
+                                index,
+                                KvChange.Space.CAS,
+                                write.key(),
+                                outcome.versions().get(i),
+                                write.value());
                 case CasStep.Delete(Bytes key, long version) -> {
                     if (version != 0) {
                         emitDelete(index, KvChange.Space.CAS, key, version);

@@ -35,6 +35,18 @@ public sealed interface KvChange {
     record Delete(RegionId region, long logIndex, Space space, Bytes key, long version)
             implements KvChange {}
 
+    /**
+     * A CAS key was deleted because its deadline passed or its lease ended.
+     *
+     * @param version the version that the key had, unsigned
+     */
+    record Expire(RegionId region, long logIndex, Bytes key, long version) implements KvChange {
+        @Override
+        public Space space() {
+            return Space.CAS;
+        }
+    }
+
     /** All keys in a range were deleted. The range may not have contained any. */
     record DeleteRange(RegionId region, long logIndex, Space space, KeyRange range)
             implements KvChange {}

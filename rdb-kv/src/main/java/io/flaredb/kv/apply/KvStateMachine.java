@@ -15,6 +15,7 @@ import io.flaredb.storage.snapshot.Canonicalizer;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -67,6 +68,7 @@ public final class KvStateMachine {
     private final KeyRange range;
     private final SessionStore sessions;
     private final @Nullable ApplyObserver observer;
+    private final List<ExpiryObserver> expiryObservers = new CopyOnWriteArrayList<>();
 
     /**
      * Creates the state machine of a replica. A region must have only one at a time.
@@ -93,6 +95,11 @@ public final class KvStateMachine {
         return range;
     }
 
+    /** Reports the timestamps and expiry changes of later batches to an observer. Any thread. */
+    public void addExpiryObserver(ExpiryObserver expiryObserver) {
+        expiryObservers.add(expiryObserver);
+    }
+
     /** Returns the region's client sessions. */
     public SessionStore sessions() {
         return sessions;
@@ -104,7 +111,8 @@ public final class KvStateMachine {
      * @throws NotWritableException if an earlier write to storage failed
      */
     public ApplyBatch newBatch() {
-        return new ApplyBatch(storage.newBatch(region), region, range, sessions, observer);
+        return new ApplyBatch(
+                storage.newBatch(region), region, range, sessions, observer, expiryObservers);
     }
 
     /**
@@ -135,6 +143,7 @@ public final class KvStateMachine {
                 CommittedEntry entry = entries.next();
                 RaftCommand unstamped = entry.command();
                 if (unstamped instanceof RaftCommand.Stamped stamped) {
+                    batch.advanceRegionTime(stamped.timeMillis());
                     unstamped = stamped.command();
                 }
                 switch (unstamped) {
@@ -161,6 +170,18 @@ public final class KvStateMachine {
                     }
                     case RaftCommand.RaiseVersionBase(long base) -> {
                         batch.beginEntry(entry.index()).raiseVersionBase(base);
+                        results.add(DONE);
+                    }
+                    case RaftCommand.Tick _ -> {
+                        batch.beginEntry(entry.index());
+                        results.add(DONE);
+                    }
+                    case RaftCommand.Expire expire -> {
+                        batch.beginEntry(entry.index()).expire(expire);
+                        results.add(DONE);
+                    }
+                    case RaftCommand.ExpireAttached expire -> {
+                        batch.beginEntry(entry.index()).expire(expire);
                         results.add(DONE);
                     }
                     case RaftCommand.RenewVersions(var keys) -> {

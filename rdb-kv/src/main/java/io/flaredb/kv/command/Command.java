@@ -4,6 +4,8 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.storage.cas.KeyExpiry;
 import java.util.List;
 
 /**
@@ -20,10 +22,27 @@ public sealed interface Command {
     default boolean addsData() {
         return switch (this) {
             case RawPut _, RawPutAll _, CasPut _, CasIncrement _, CompareAndSwap _ -> true;
-            case RawDelete _, RawDeleteRange _, CompareAndDelete _, CasDeleteRange _ -> false;
+            case RejectEndedLease _,
+                    RawDelete _,
+                    RawDeleteRange _,
+                    CompareAndDelete _,
+                    CasDeleteRange _ ->
+                    false;
             case CasBatch(List<CasStep> steps) ->
-                    steps.stream().anyMatch(CasStep.Swap.class::isInstance);
+                    steps.stream().anyMatch(CasStep.Write.class::isInstance);
         };
+    }
+
+    /** A write of one CAS key's value. */
+    sealed interface CasWrite extends Command {
+        Bytes key();
+
+        ExpiryChange expiry();
+
+        @Override
+        default boolean needsStamp() {
+            return expiry() instanceof ExpiryChange.After;
+        }
     }
 
     /** Returns whether this command sets a deadline; see {@link RaftCommand#needsStamp}. */
@@ -58,20 +77,36 @@ public sealed interface Command {
      * Writes a CAS key regardless of its version. The result is {@link CommandResult.Swapped} with
      * the new version.
      */
-    record CasPut(Bytes key, Bytes value) implements Command {}
+    record CasPut(Bytes key, Bytes value, ExpiryChange expiry) implements CasWrite {
+        /** Creates a write that keeps the key's expiry. */
+        public CasPut(Bytes key, Bytes value) {
+            this(key, value, ExpiryChange.KEEP);
+        }
+    }
 
     /**
      * Adds a number to the decimal value of a CAS key. An absent key counts as 0. The result is
      * {@link CommandResult.Incremented}, {@link CommandResult.NotAnInteger} or {@link
      * CommandResult.Overflow}.
      */
-    record CasIncrement(Bytes key, long delta) implements Command {}
+    record CasIncrement(Bytes key, long delta, ExpiryChange expiry) implements CasWrite {
+        /** Creates a write that keeps the key's expiry. */
+        public CasIncrement(Bytes key, long delta) {
+            this(key, delta, ExpiryChange.KEEP);
+        }
+    }
 
     /**
      * Writes a CAS key if it has the expected version. The result is {@link CommandResult.Swapped}
      * with the new version, or {@link CommandResult.Conflict}.
      */
-    record CompareAndSwap(Bytes key, long expectedVersion, Bytes value) implements Command {}
+    record CompareAndSwap(Bytes key, long expectedVersion, Bytes value, ExpiryChange expiry)
+            implements CasWrite {
+        /** Creates a write that keeps the key's expiry. */
+        public CompareAndSwap(Bytes key, long expectedVersion, Bytes value) {
+            this(key, expectedVersion, value, ExpiryChange.KEEP);
+        }
+    }
 
     /**
      * Deletes a CAS key if it has the expected version. The result is {@link CommandResult.Swapped}
@@ -89,6 +124,17 @@ public sealed interface Command {
         public CasBatch {
             steps = List.copyOf(steps);
         }
+
+        @Override
+        public boolean needsStamp() {
+            for (CasStep step : steps) {
+                if (step instanceof CasStep.Write write
+                        && write.expiry() instanceof ExpiryChange.After) {
+                    return true;
+                }
+            }
+            return false;
+        }
     }
 
     /**
@@ -98,4 +144,16 @@ public sealed interface Command {
      * @param range must lie within the region
      */
     record CasDeleteRange(KeyRange range) implements Command {}
+
+    /**
+     * Takes the place of a write that names a lease that has ended. It changes nothing, and its
+     * result is {@link CommandResult.LeaseEnded}. It is logged so that deduplication applies: a
+     * retry of an applied write returns the first result, and a delayed duplicate of a rejected
+     * write is rejected too.
+     */
+    record RejectEndedLease(Bytes leaseId) implements Command {
+        public RejectEndedLease {
+            KeyExpiry.Attached.checkLeaseId(leaseId);
+        }
+    }
 }

@@ -1,11 +1,13 @@
 package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -27,9 +29,17 @@ import java.util.List;
  * CAS delete range    [u8 14][u16 start size][start][u16 end size][end]
  * CAS put             [u8 15][u16 key size][key][value]
  * CAS increment       [u8 16][i64 delta][key]
+ *
+ * Cluster version 3:
+ * write with expiry   [u8 22][expiry, not keep][compare-and-swap, CAS put or CAS increment]
+ * reject ended lease  [u8 23][lease ID, 16 bytes]
+ * CAS batch step 4    a swap as in step 1, followed by [expiry, not keep]
+ * CAS batch step 5    a put: [u8 5][u16 key size][key][u32 value size][value][expiry]
+ *
+ * expiry              [u8 0] keep; [u8 1] clear; [u8 2][u64 TTL ms]; [u8 3][lease ID, 16 bytes]
  * </pre>
  *
- * <p>{@link RaftCommandCodec} uses tags 6, 7, 9 to 12 and 17 to 19.
+ * <p>{@link RaftCommandCodec} uses the other tags.
  */
 final class CommandCodec {
     private static final byte RAW_PUT = 1;
@@ -42,18 +52,33 @@ final class CommandCodec {
     private static final byte CAS_DELETE_RANGE = 14;
     private static final byte CAS_PUT = 15;
     private static final byte CAS_INCREMENT = 16;
+    private static final byte WITH_EXPIRY = 22;
+    private static final byte REJECT_ENDED_LEASE = 23;
 
     private static final byte STEP_SWAP = 1;
     private static final byte STEP_DELETE = 2;
     private static final byte STEP_CHECK = 3;
+    private static final byte STEP_SWAP_WITH_EXPIRY = 4;
+    private static final byte STEP_PUT = 5;
+
+    private static final byte EXPIRY_KEEP = 0;
+    private static final byte EXPIRY_CLEAR = 1;
+    private static final byte EXPIRY_AFTER = 2;
+    private static final byte EXPIRY_ATTACH = 3;
 
     private static final int MAX_ENCODED_KEY_BYTES = 0xFFFF;
 
     private CommandCodec() {}
 
     static int sizeOf(Command command) {
-        return 1
+        int prefix =
+                command instanceof Command.CasWrite write && !isKeep(write.expiry())
+                        ? 1 + expirySize(write.expiry())
+                        : 0;
+        return prefix
+                + 1
                 + switch (command) {
+                    case Command.RejectEndedLease(Bytes leaseId) -> leaseId.size();
                     case Command.RawPut(Bytes key, Bytes value) -> keySize(key) + value.size();
                     case Command.RawDelete(Bytes key) -> key.size();
                     case Command.RawPutAll(var entries) -> {
@@ -64,18 +89,15 @@ final class CommandCodec {
                         yield size;
                     }
                     case Command.RawDeleteRange(KeyRange range) -> rangeSize(range);
-                    case Command.CasPut(Bytes key, Bytes value) -> keySize(key) + value.size();
-                    case Command.CasIncrement(Bytes key, long _) -> Long.BYTES + key.size();
-                    case Command.CompareAndSwap(Bytes key, long _, Bytes value) ->
+                    case Command.CasPut(Bytes key, Bytes value, _) -> keySize(key) + value.size();
+                    case Command.CasIncrement(Bytes key, _, _) -> Long.BYTES + key.size();
+                    case Command.CompareAndSwap(Bytes key, _, Bytes value, _) ->
                             Long.BYTES + keySize(key) + value.size();
                     case Command.CompareAndDelete(Bytes key, long _) -> Long.BYTES + key.size();
                     case Command.CasBatch(var steps) -> {
                         int size = Integer.BYTES;
                         for (CasStep step : steps) {
-                            size += 1 + Long.BYTES + keySize(step.key());
-                            if (step instanceof CasStep.Swap swap) {
-                                size += Integer.BYTES + swap.value().size();
-                            }
+                            size += stepSize(step);
                         }
                         yield size;
                     }
@@ -84,7 +106,12 @@ final class CommandCodec {
     }
 
     static ByteBuffer put(ByteBuffer out, Command command) {
+        if (command instanceof Command.CasWrite write && !isKeep(write.expiry())) {
+            putExpiry(out.put(WITH_EXPIRY), write.expiry());
+        }
         return switch (command) {
+            case Command.RejectEndedLease(Bytes leaseId) ->
+                    out.put(REJECT_ENDED_LEASE).put(leaseId.unsafeArray());
             case Command.RawPut(Bytes key, Bytes value) ->
                     putKey(out.put(RAW_PUT), key).put(value.unsafeArray());
             case Command.RawDelete(Bytes key) -> out.put(RAW_DELETE).put(key.unsafeArray());
@@ -95,11 +122,11 @@ final class CommandCodec {
             }
             case Command.RawDeleteRange(KeyRange range) ->
                     putRange(out.put(RAW_DELETE_RANGE), range);
-            case Command.CasPut(Bytes key, Bytes value) ->
+            case Command.CasPut(Bytes key, Bytes value, _) ->
                     putKey(out.put(CAS_PUT), key).put(value.unsafeArray());
-            case Command.CasIncrement(Bytes key, long delta) ->
+            case Command.CasIncrement(Bytes key, long delta, _) ->
                     out.put(CAS_INCREMENT).putLong(delta).put(key.unsafeArray());
-            case Command.CompareAndSwap(Bytes key, long expected, Bytes value) ->
+            case Command.CompareAndSwap(Bytes key, long expected, Bytes value, _) ->
                     putKey(out.put(COMPARE_AND_SWAP).putLong(expected), key)
                             .put(value.unsafeArray());
             case Command.CompareAndDelete(Bytes key, long expected) ->
@@ -121,15 +148,13 @@ final class CommandCodec {
             case RAW_DELETE -> new Command.RawDelete(getRest(in));
             case RAW_PUT_ALL -> new Command.RawPutAll(getEntries(in));
             case RAW_DELETE_RANGE -> new Command.RawDeleteRange(getRange(in));
-            case CAS_PUT -> new Command.CasPut(getKey(in), getRest(in));
-            case CAS_INCREMENT -> {
-                long delta = in.getLong();
-                yield new Command.CasIncrement(getRest(in), delta);
+            case CAS_PUT, CAS_INCREMENT, COMPARE_AND_SWAP ->
+                    getCasWrite(tag, in, ExpiryChange.KEEP);
+            case WITH_EXPIRY -> {
+                ExpiryChange expiry = getChangedExpiry(in);
+                yield getCasWrite(in.get(), in, expiry);
             }
-            case COMPARE_AND_SWAP -> {
-                long expected = in.getLong();
-                yield new Command.CompareAndSwap(getKey(in), expected, getRest(in));
-            }
+            case REJECT_ENDED_LEASE -> new Command.RejectEndedLease(getLeaseId(in));
             case COMPARE_AND_DELETE -> {
                 long expected = in.getLong();
                 yield new Command.CompareAndDelete(getRest(in), expected);
@@ -138,6 +163,67 @@ final class CommandCodec {
             case CAS_DELETE_RANGE -> new Command.CasDeleteRange(getRange(in));
             default -> throw unknownTag("a Raft log entry", tag);
         };
+    }
+
+    private static Command getCasWrite(byte tag, ByteBuffer in, ExpiryChange expiry) {
+        return switch (tag) {
+            case CAS_PUT -> new Command.CasPut(getKey(in), getRest(in), expiry);
+            case CAS_INCREMENT -> {
+                long delta = in.getLong();
+                yield new Command.CasIncrement(getRest(in), delta, expiry);
+            }
+            case COMPARE_AND_SWAP -> {
+                long expected = in.getLong();
+                yield new Command.CompareAndSwap(getKey(in), expected, getRest(in), expiry);
+            }
+            default -> throw unknownTag("a write with an expiry in the Raft log", tag);
+        };
+    }
+
+    private static boolean isKeep(ExpiryChange expiry) {
+        return expiry instanceof ExpiryChange.Keep;
+    }
+
+    private static int expirySize(ExpiryChange expiry) {
+        return switch (expiry) {
+            case ExpiryChange.Keep _, ExpiryChange.Clear _ -> 1;
+            case ExpiryChange.After _ -> 1 + Long.BYTES;
+            case ExpiryChange.Attach(Bytes leaseId) -> 1 + leaseId.size();
+        };
+    }
+
+    private static void putExpiry(ByteBuffer out, ExpiryChange expiry) {
+        switch (expiry) {
+            case ExpiryChange.Keep _ -> out.put(EXPIRY_KEEP);
+            case ExpiryChange.Clear _ -> out.put(EXPIRY_CLEAR);
+            case ExpiryChange.After(long ttlMillis) -> out.put(EXPIRY_AFTER).putLong(ttlMillis);
+            case ExpiryChange.Attach(Bytes leaseId) ->
+                    out.put(EXPIRY_ATTACH).put(leaseId.unsafeArray());
+        }
+    }
+
+    private static ExpiryChange getExpiry(ByteBuffer in) {
+        byte tag = in.get();
+        return switch (tag) {
+            case EXPIRY_KEEP -> ExpiryChange.KEEP;
+            case EXPIRY_CLEAR -> ExpiryChange.CLEAR;
+            case EXPIRY_AFTER -> new ExpiryChange.After(in.getLong());
+            case EXPIRY_ATTACH -> new ExpiryChange.Attach(getLeaseId(in));
+            default -> throw unknownTag("an expiry in the Raft log", tag);
+        };
+    }
+
+    /** A swap or single write that keeps the expiry has only the encoding of cluster version 1. */
+    private static ExpiryChange getChangedExpiry(ByteBuffer in) {
+        ExpiryChange expiry = getExpiry(in);
+        if (isKeep(expiry)) {
+            throw unknownTag("an expiry in the Raft log", EXPIRY_KEEP);
+        }
+        return expiry;
+    }
+
+    static Bytes getLeaseId(ByteBuffer in) {
+        return getBytes(in, ExpiryLimits.LEASE_ID_BYTES);
     }
 
     static int keySize(Bytes key) {
@@ -165,16 +251,36 @@ final class CommandCodec {
         return putKey(putKey(out, range.startInclusive()), range.endExclusive());
     }
 
+    private static byte stepTag(CasStep step) {
+        return switch (step) {
+            case CasStep.Swap swap -> isKeep(swap.expiry()) ? STEP_SWAP : STEP_SWAP_WITH_EXPIRY;
+            case CasStep.Put _ -> STEP_PUT;
+            case CasStep.Delete _ -> STEP_DELETE;
+            case CasStep.Check _ -> STEP_CHECK;
+        };
+    }
+
+    private static int stepSize(CasStep step) {
+        int size = 1 + keySize(step.key()) + (step instanceof CasStep.Conditional ? Long.BYTES : 0);
+        if (step instanceof CasStep.Write write) {
+            size += Integer.BYTES + write.value().size();
+            size += stepTag(step) == STEP_SWAP ? 0 : expirySize(write.expiry());
+        }
+        return size;
+    }
+
     private static void putStep(ByteBuffer out, CasStep step) {
-        byte tag =
-                switch (step) {
-                    case CasStep.Swap _ -> STEP_SWAP;
-                    case CasStep.Delete _ -> STEP_DELETE;
-                    case CasStep.Check _ -> STEP_CHECK;
-                };
-        putKey(out.put(tag).putLong(step.expectedVersion()), step.key());
-        if (step instanceof CasStep.Swap swap) {
-            putValue(out, swap.value());
+        byte tag = stepTag(step);
+        out.put(tag);
+        if (step instanceof CasStep.Conditional conditional) {
+            out.putLong(conditional.expectedVersion());
+        }
+        putKey(out, step.key());
+        if (step instanceof CasStep.Write write) {
+            putValue(out, write.value());
+            if (tag != STEP_SWAP) {
+                putExpiry(out, write.expiry());
+            }
         }
     }
 
@@ -204,12 +310,20 @@ final class CommandCodec {
         List<CasStep> steps = new ArrayList<>();
         for (int i = 0; i < count; i++) {
             byte tag = in.get();
-            long expected = in.getLong();
+            long expected = tag == STEP_PUT ? 0 : in.getLong();
             Bytes key = getKey(in);
             steps.add(
                     switch (tag) {
                         case STEP_SWAP ->
                                 new CasStep.Swap(key, expected, getBytes(in, in.getInt()));
+                        case STEP_SWAP_WITH_EXPIRY ->
+                                new CasStep.Swap(
+                                        key,
+                                        expected,
+                                        getBytes(in, in.getInt()),
+                                        getChangedExpiry(in));
+                        case STEP_PUT ->
+                                new CasStep.Put(key, getBytes(in, in.getInt()), getExpiry(in));
                         case STEP_DELETE -> new CasStep.Delete(key, expected);
                         case STEP_CHECK -> new CasStep.Check(key, expected);
                         default -> throw unknownTag("a CAS batch step in the Raft log", tag);

@@ -1,6 +1,7 @@
 package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.storage.cas.KeyExpiry;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -64,6 +65,13 @@ public sealed interface CommandResult {
     record BatchConflict(List<Long> versions) implements CommandResult {
         public BatchConflict {
             versions = List.copyOf(versions);
+        }
+    }
+
+    /** The command names a lease that has ended or never existed. Nothing changed. */
+    record LeaseEnded(Bytes leaseId) implements CommandResult {
+        public LeaseEnded {
+            KeyExpiry.Attached.checkLeaseId(leaseId);
         }
     }
 }

@@ -1,6 +1,7 @@
 package io.flaredb.kv.command;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.storage.cas.KeyExpiry;
 import java.util.List;
 
 /**
@@ -18,7 +19,10 @@ public sealed interface RaftCommand {
             case IdempotentWrite write -> write.command().addsData();
             case Batch(List<ClientCommand> parts) -> parts.stream().anyMatch(RaftCommand::addsData);
             case Stamped(_, RaftCommand command) -> command.addsData();
-            case ResolveWrite _,
+            case Tick _,
+                    Expire _,
+                    ExpireAttached _,
+                    ResolveWrite _,
                     ExpireSessions _,
                     UpdateRegion _,
                     ComputeHash _,
@@ -45,7 +49,9 @@ public sealed interface RaftCommand {
                 }
                 yield false;
             }
+            case Tick _, Expire _ -> true;
             case Stamped _,
+                    ExpireAttached _,
                     ResolveWrite _,
                     ExpireSessions _,
                     UpdateRegion _,
@@ -153,4 +159,52 @@ public sealed interface RaftCommand {
      * deduplicated.
      */
     record ExpireAllSessions(long nowMillis) implements RaftCommand {}
+
+    /** Does nothing. Its {@linkplain Stamped stamp} advances the region time. */
+    record Tick() implements RaftCommand {}
+
+    /**
+     * Deletes each of the CAS keys whose deadline has passed in region time. A key that has since
+     * been renewed, made permanent or attached to a lease remains.
+     *
+     * @param keys at most {@link #MAX_KEYS} keys
+     */
+    record Expire(List<Bytes> keys) implements RaftCommand {
+        /**
+         * The maximum number of keys in one entry. The proposer must also limit their total size.
+         */
+        public static final int MAX_KEYS = 16_384;
+
+        public Expire {
+            checkKeyCount(keys.size());
+            keys = List.copyOf(keys);
+        }
+    }
+
+    /**
+     * Deletes each of the CAS keys that is still attached to the given lease. The proposer must
+     * have established that these leases have ended.
+     *
+     * @param attachments at most {@link Expire#MAX_KEYS}
+     */
+    record ExpireAttached(List<Attachment> attachments) implements RaftCommand {
+        /** A key and the lease that it was attached to. */
+        public record Attachment(Bytes key, Bytes leaseId) {
+            public Attachment {
+                KeyExpiry.Attached.checkLeaseId(leaseId);
+            }
+        }
+
+        public ExpireAttached {
+            checkKeyCount(attachments.size());
+            attachments = List.copyOf(attachments);
+        }
+    }
+
+    private static void checkKeyCount(int count) {
+        if (count > Expire.MAX_KEYS) {
+            throw new IllegalArgumentException(
+                    "entry expires " + count + " keys; the maximum is " + Expire.MAX_KEYS);
+        }
+    }
 }

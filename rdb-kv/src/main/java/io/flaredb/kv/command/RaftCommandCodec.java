@@ -6,12 +6,13 @@ import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Function;
 
 /**
  * Encodes and decodes the entries of a region's Raft log. All numbers are big-endian.
  *
  * <pre>
- * write             a command, see CommandCodec (tags 1 to 5, 8 and 13 to 15)
+ * write             a command, see CommandCodec (tags 1 to 5, 8, 13 to 16, 22 and 23)
  * update region     [u8 6][descriptor]
  * compute hash      [u8 7][u64 check id]
  * idempotent write  [u8 9][request id][u64 now ms][command]
@@ -23,6 +24,9 @@ import java.util.List;
  * expire all        [u8 19][u64 now ms]
  * owned write       [u8 20][u64 owner][request id][u64 now ms][command]; cluster version 2
  * owned resolve     [u8 21][u64 owner][request id][u64 now ms]; cluster version 2
+ * tick              [u8 24]; cluster version 3
+ * expire            [u8 25][u32 count] count x [u16 key size][key]; cluster version 3
+ * expire attached   [u8 26][u32 count] count x [u16 key size][key][lease ID]; cluster version 3
  * stamped           [u8 32][u64 region time ms][any other entry]; cluster version 3
  *
  * request id        [u64 client id][u64 session start ms][u64 sequence][u64 lowest in flight]
@@ -43,6 +47,9 @@ public final class RaftCommandCodec {
     private static final byte EXPIRE_ALL_SESSIONS = 19;
     private static final byte OWNED_WRITE = 20;
     private static final byte OWNED_RESOLVE = 21;
+    private static final byte TICK = 24;
+    private static final byte EXPIRE = 25;
+    private static final byte EXPIRE_ATTACHED = 26;
     private static final byte STAMPED = 32;
 
     /** The tag, the request ID and the time. */
@@ -73,13 +80,22 @@ public final class RaftCommandCodec {
                 }
                 yield size;
             }
+            case RaftCommand.Tick _ -> 1;
+            case RaftCommand.Expire(var keys) -> 1 + keysSize(keys);
+            case RaftCommand.ExpireAttached(var attachments) ->
+                    1
+                            + Integer.BYTES
+                            + attachments.stream()
+                                    .mapToInt(each ->
+                                            CommandCodec.keySize(each.key())
+                                                    + each.leaseId().size())
+                                    .sum();
             case RaftCommand.ExpireSessions _,
                     RaftCommand.ComputeHash _,
                     RaftCommand.RaiseVersionBase _,
                     RaftCommand.ExpireAllSessions _ ->
                     1 + Long.BYTES;
-            case RaftCommand.RenewVersions(var keys) ->
-                    1 + Integer.BYTES + keys.stream().mapToInt(CommandCodec::keySize).sum();
+            case RaftCommand.RenewVersions(var keys) -> 1 + keysSize(keys);
             case RaftCommand.Stamped(_, RaftCommand command) -> 1 + Long.BYTES + sizeOf(command);
             case RaftCommand.UpdateRegion(Bytes descriptor) -> 1 + descriptor.size();
         };
@@ -110,14 +126,28 @@ public final class RaftCommandCodec {
             case RaftCommand.ComputeHash(long checkId) -> out.put(COMPUTE_HASH).putLong(checkId);
             case RaftCommand.RaiseVersionBase(long base) ->
                     out.put(RAISE_VERSION_BASE).putLong(base);
-            case RaftCommand.RenewVersions(var keys) -> {
-                out.put(RENEW_VERSIONS).putInt(keys.size());
-                keys.forEach(key -> CommandCodec.putKey(out, key));
+            case RaftCommand.RenewVersions(var keys) -> putKeys(out.put(RENEW_VERSIONS), keys);
+            case RaftCommand.Tick _ -> out.put(TICK);
+            case RaftCommand.Expire(var keys) -> putKeys(out.put(EXPIRE), keys);
+            case RaftCommand.ExpireAttached(var attachments) -> {
+                out.put(EXPIRE_ATTACHED).putInt(attachments.size());
+                attachments.forEach(each ->
+                        CommandCodec.putKey(out, each.key()).put(each.leaseId().unsafeArray()));
                 yield out;
             }
             case RaftCommand.ExpireAllSessions(long nowMillis) ->
                     out.put(EXPIRE_ALL_SESSIONS).putLong(nowMillis);
         };
+    }
+
+    private static int keysSize(List<Bytes> keys) {
+        return Integer.BYTES + keys.stream().mapToInt(CommandCodec::keySize).sum();
+    }
+
+    private static ByteBuffer putKeys(ByteBuffer out, List<Bytes> keys) {
+        out.putInt(keys.size());
+        keys.forEach(key -> CommandCodec.putKey(out, key));
+        return out;
     }
 
     private static int headerSize(ClientRequestId id) {
@@ -175,22 +205,40 @@ public final class RaftCommandCodec {
             case EXPIRE_SESSIONS -> new RaftCommand.ExpireSessions(in.getLong());
             case BATCH -> getBatch(in);
             case RAISE_VERSION_BASE -> new RaftCommand.RaiseVersionBase(in.getLong());
-            case RENEW_VERSIONS -> getRenewVersions(in);
+            case RENEW_VERSIONS ->
+                    new RaftCommand.RenewVersions(
+                            getList(in, RaftCommand.RenewVersions.MAX_KEYS, CommandCodec::getKey));
+            case TICK -> new RaftCommand.Tick();
+            case EXPIRE ->
+                    new RaftCommand.Expire(
+                            getList(in, RaftCommand.Expire.MAX_KEYS, CommandCodec::getKey));
+            case EXPIRE_ATTACHED ->
+                    new RaftCommand.ExpireAttached(
+                            getList(
+                                    in,
+                                    RaftCommand.Expire.MAX_KEYS,
+                                    RaftCommandCodec::getAttachment));
             case EXPIRE_ALL_SESSIONS -> new RaftCommand.ExpireAllSessions(in.getLong());
             default -> new RaftCommand.Write(CommandCodec.get(tag, in));
         };
     }
 
-    private static RaftCommand getRenewVersions(ByteBuffer in) {
+    private static <T> List<T> getList(
+            ByteBuffer in, int maxCount, Function<ByteBuffer, T> element) {
         int count = in.getInt();
-        if (count < 0 || count > RaftCommand.RenewVersions.MAX_KEYS) {
+        if (count < 0 || count > maxCount) {
             throw new BufferUnderflowException();
         }
-        List<Bytes> keys = new ArrayList<>(count);
+        List<T> elements = new ArrayList<>(count);
         for (int i = 0; i < count; i++) {
-            keys.add(CommandCodec.getKey(in));
+            elements.add(element.apply(in));
         }
-        return new RaftCommand.RenewVersions(keys);
+        return elements;
+    }
+
+    private static RaftCommand.ExpireAttached.Attachment getAttachment(ByteBuffer in) {
+        return new RaftCommand.ExpireAttached.Attachment(
+                CommandCodec.getKey(in), CommandCodec.getLeaseId(in));
     }
 
     private static RaftCommand getBatch(ByteBuffer in) {

@@ -1,9 +1,12 @@
 package io.flaredb.kv.session;
 
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.storage.DataCorruptionException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 
 /**
@@ -19,6 +22,7 @@ import java.util.List;
  * 7 incremented     [u8 7][version u64][value i64]
  * 8 not an integer  [u8 8]
  * 9 overflow        [u8 9][current value i64]
+ * 10 lease ended    [u8 10][lease ID, 16 bytes]
  * </pre>
  */
 final class ResultCodec {
@@ -31,6 +35,7 @@ final class ResultCodec {
     private static final byte INCREMENTED = 7;
     private static final byte NOT_AN_INTEGER = 8;
     private static final byte OVERFLOW = 9;
+    private static final byte LEASE_ENDED = 10;
 
     // Shared by all records, so that a plain write allocates no array. Must not be modified.
     private static final byte[] ENCODED_WRITTEN = {WRITTEN};
@@ -58,6 +63,11 @@ final class ResultCodec {
                     of(INCREMENTED, List.of(version, value));
             case CommandResult.NotAnInteger _ -> of(NOT_AN_INTEGER, List.of());
             case CommandResult.Overflow(long currentValue) -> of(OVERFLOW, List.of(currentValue));
+            case CommandResult.LeaseEnded(Bytes leaseId) ->
+                    ByteBuffer.allocate(1 + leaseId.size())
+                            .put(LEASE_ENDED)
+                            .put(leaseId.unsafeArray())
+                            .array();
         };
     }
 
@@ -96,6 +106,13 @@ final class ResultCodec {
             }
             case NOT_AN_INTEGER -> withoutNumbers(new CommandResult.NotAnInteger(), numbers);
             case OVERFLOW -> new CommandResult.Overflow(only(numbers));
+            case LEASE_ENDED -> {
+                if (stored.length != 1 + ExpiryLimits.LEASE_ID_BYTES) {
+                    throw corrupt();
+                }
+                yield new CommandResult.LeaseEnded(
+                        Bytes.wrap(Arrays.copyOfRange(stored, 1, stored.length)));
+            }
             default -> throw corrupt();
         };
     }

@@ -41,7 +41,7 @@ final class ModelStore {
                 entries.forEach(entry -> raw.put(entry.key(), entry.value()));
                 yield new CommandResult.Written();
             }
-            case Command.CompareAndSwap(var key, var expected, var value) -> {
+            case Command.CompareAndSwap(var key, var expected, var value, _) -> {
                 if (version(key) != expected) {
                     yield conflict(key);
                 }
@@ -56,9 +56,10 @@ final class ModelStore {
                 yield new CommandResult.Swapped(0);
             }
             case Command.CasBatch(var steps) -> batch(steps);
-            case Command.CasPut(var key, var value) ->
+            case Command.CasPut(var key, var value, _) ->
                     new CommandResult.Swapped(write(key, version(key), value, highestDeleted));
-            case Command.CasIncrement(var key, var delta) -> increment(key, delta);
+            case Command.CasIncrement(var key, var delta, _) -> increment(key, delta);
+            case Command.RejectEndedLease(var lease) -> new CommandResult.LeaseEnded(lease);
             case Command.RawDeleteRange(var range) -> {
                 raw.keySet().removeIf(range::contains);
                 yield new CommandResult.Written();
@@ -88,15 +89,18 @@ final class ModelStore {
 
     private CommandResult batch(List<CasStep> steps) {
         List<Long> versions = steps.stream().map(step -> version(step.key())).toList();
-        if (!versions.equals(steps.stream().map(CasStep::expectedVersion).toList())) {
+        if (steps.stream()
+                .anyMatch(step ->
+                        step instanceof CasStep.Conditional conditional
+                                && conditional.expectedVersion() != version(step.key()))) {
             return new CommandResult.BatchConflict(versions);
         }
         long floor = highestDeleted;
         List<Long> after = new ArrayList<>();
         for (CasStep step : steps) {
             switch (step) {
-                case CasStep.Swap(var key, var expected, var value) ->
-                        after.add(write(key, expected, value, floor));
+                case CasStep.Write write ->
+                        after.add(write(write.key(), version(write.key()), write.value(), floor));
                 case CasStep.Delete(var key, var expected) -> {
                     highestDeleted = Math.max(highestDeleted, expected);
                     versioned.remove(key);

@@ -104,10 +104,11 @@ class VersionRulesTest {
 
         private static Command single(CasStep step) {
             return switch (step) {
-                case CasStep.Swap(var key, var expected, var value) ->
+                case CasStep.Swap(var key, var expected, var value, _) ->
                         new Command.CompareAndSwap(key, expected, value);
                 case CasStep.Delete(var key, var expected) ->
                         new Command.CompareAndDelete(key, expected);
+                case CasStep.Put put -> new Command.CasBatch(List.of(put));
                 case CasStep.Check check -> new Command.CasBatch(List.of(check));
             };
         }
@@ -186,16 +187,16 @@ class VersionRulesTest {
         private CommandResult execute(Command command) {
             CommandResult outcome = model.apply(command);
             switch (command) {
-                case Command.CompareAndSwap(var key, var _, var _)
+                case Command.CompareAndSwap(var key, _, _, _)
                         when outcome instanceof CommandResult.Swapped(long version) ->
                         assertIncreases(key, version);
-                case Command.CasPut(var key, var _)
+                case Command.CasPut(var key, _, _)
                         when outcome instanceof CommandResult.Swapped(long version) ->
                         assertIncreases(key, version);
                 case Command.CasBatch(var steps)
                         when outcome instanceof CommandResult.BatchSwapped(var versions) -> {
                     for (int i = 0; i < steps.size(); i++) {
-                        if (steps.get(i) instanceof CasStep.Swap(var key, var _, var _)) {
+                        if (steps.get(i) instanceof CasStep.Swap(var key, _, _, _)) {
                             assertIncreases(key, versions.get(i));
                         }
                     }

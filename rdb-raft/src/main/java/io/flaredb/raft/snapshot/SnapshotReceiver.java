@@ -13,6 +13,7 @@ import io.flaredb.shaded.jraft.storage.snapshot.SnapshotCopier;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionVariables;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import io.grpc.stub.ClientCallStreamObserver;
 import io.grpc.stub.ClientResponseObserver;
@@ -256,7 +257,8 @@ final class SnapshotReceiver extends SnapshotCopier
                                 receivedHeader.getAppliedIndex(),
                                 receivedHeader.getVersionFloor(),
                                 receivedHeader.getHighestVersion(),
-                                receivedHeader.getVersionBase()),
+                                receivedHeader.getVersionBase(),
+                                RegionVariables.ofCodes(receivedHeader.getVariablesMap())),
                         files),
                 receivedHeader.getDescription().toByteArray(),
                 Objects.requireNonNull(directory));

@@ -207,6 +207,8 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                                                     snapshotFiles.applyState().highestVersion())
                                             .setVersionBase(
                                                     snapshotFiles.applyState().versionBase())
+                                            .putAllVariables(
+                                                    snapshotFiles.applyState().variables().byCode())
                                             .setSizeBytes(sizeBytes(directory))
                                             .setSnapshot(ByteString.copyFrom(encodedMeta))
                                             .setDescription(

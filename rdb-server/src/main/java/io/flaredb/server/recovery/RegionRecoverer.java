@@ -179,6 +179,9 @@ public final class RegionRecoverer {
             case RaftCommand.Stamped stamped -> casKeysWrittenBy(stamped.command());
             case RaftCommand.RenewVersions(var keys) -> keys.stream();
             case RaftCommand.ResolveWrite _,
+                    RaftCommand.Tick _,
+                    RaftCommand.Expire _,
+                    RaftCommand.ExpireAttached _,
                     RaftCommand.ExpireSessions _,
                     RaftCommand.ExpireAllSessions _,
                     RaftCommand.RaiseVersionBase _,
@@ -190,12 +193,11 @@ public final class RegionRecoverer {
 
     private static Stream<Bytes> casKeysWrittenBy(Command command) {
         return switch (command) {
-            case Command.CasPut put -> Stream.of(put.key());
-            case Command.CasIncrement increment -> Stream.of(increment.key());
-            case Command.CompareAndSwap swap -> Stream.of(swap.key());
+            case Command.CasWrite write -> Stream.of(write.key());
             case Command.CasBatch(var steps) ->
-                    steps.stream().filter(CasStep.Swap.class::isInstance).map(CasStep::key);
+                    steps.stream().filter(CasStep.Write.class::isInstance).map(CasStep::key);
             case Command.CompareAndDelete _,
+                    Command.RejectEndedLease _,
                     Command.CasDeleteRange _,
                     Command.RawPut _,
                     Command.RawPutAll _,

@@ -74,7 +74,10 @@ final class KvAuthorizer {
     private static boolean revealsStoredData(DedupResult result) {
         return !(result instanceof DedupResult.Fenced)
                 && switch (ResponseMapper.resultOf(result)) {
-                    case CommandResult.Written _, CommandResult.Swapped _ -> false;
+                    case CommandResult.Written _,
+                            CommandResult.Swapped _,
+                            CommandResult.LeaseEnded _ ->
+                            false;
                     case CommandResult.Conflict _,
                             CommandResult.BatchSwapped _,
                             CommandResult.BatchConflict _,

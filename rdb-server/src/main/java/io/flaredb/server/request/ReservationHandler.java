@@ -150,6 +150,7 @@ final class ReservationHandler {
                             .map(CasStep::key)
                             .toList();
             case Command.CasDeleteRange _,
+                    Command.RejectEndedLease _,
                     Command.RawPut _,
                     Command.RawDelete _,
                     Command.RawPutAll _,

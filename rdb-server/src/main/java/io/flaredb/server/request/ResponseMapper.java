@@ -18,6 +18,7 @@ import io.flaredb.proto.kv.CountResponse;
 import io.flaredb.proto.kv.Incremented;
 import io.flaredb.proto.kv.IntegerOverflow;
 import io.flaredb.proto.kv.KeyValue;
+import io.flaredb.proto.kv.LeaseEnded;
 import io.flaredb.proto.kv.NotAnInteger;
 import io.flaredb.proto.kv.NotApplied;
 import io.flaredb.proto.kv.RawBatchGetResponse;
@@ -42,6 +43,8 @@ import org.jspecify.annotations.Nullable;
  * different kind of write. That happens when a client reuses a request ID.
  */
 final class ResponseMapper {
+    private static final LeaseEnded LEASE_ENDED = LeaseEnded.getDefaultInstance();
+
     private ResponseMapper() {}
 
     static RawGetResponse rawGet(@Nullable Bytes value) {
@@ -99,6 +102,9 @@ final class ResponseMapper {
     }
 
     static CasPutResponse casPut(CommandResult result) {
+        if (result instanceof CommandResult.LeaseEnded) {
+            return CasPutResponse.newBuilder().setLeaseEnded(LEASE_ENDED).build();
+        }
         // Version 0 is the result of a delete.
         if (!(result instanceof CommandResult.Swapped(long version)) || version == 0) {
             throw reusedRequestId(result);
@@ -123,6 +129,7 @@ final class ResponseMapper {
                     CommandResult.BatchSwapped _,
                     CommandResult.BatchConflict _ ->
                     throw reusedRequestId(result);
+            case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();
     }
@@ -157,6 +164,7 @@ final class ResponseMapper {
                     CommandResult.NotAnInteger _,
                     CommandResult.Overflow _ ->
                     throw reusedRequestId(result);
+            case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();
     }
@@ -175,6 +183,7 @@ final class ResponseMapper {
                     CommandResult.NotAnInteger _,
                     CommandResult.Overflow _ ->
                     throw reusedRequestId(result);
+            case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();
     }
@@ -196,6 +205,7 @@ final class ResponseMapper {
                     CommandResult.NotAnInteger _,
                     CommandResult.Overflow _ ->
                     response.setIncrement(casIncrement(result));
+            case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();
     }

@@ -67,8 +67,7 @@ final class WriteHandler {
         KvOperation.ResponseFactory<R> response = write.response();
         long updateId = write.updateId();
         if (updateId == 0
-                || !(write.command()
-                        instanceof Command.CompareAndSwap(Bytes key, long _, Bytes _))) {
+                || !(write.command() instanceof Command.CompareAndSwap(Bytes key, _, _, _))) {
             return response;
         }
         return (result, context) -> {

@@ -1,10 +1,17 @@
 package io.flaredb.storage.cas;
 
 import io.flaredb.bytes.Bytes;
+import org.jspecify.annotations.Nullable;
 
 /**
- * A key with its version and value in the CAS key space.
+ * A key with its version, value and expiry in the CAS key space.
  *
  * @param version unsigned, never 0
+ * @param expiry null if the key is permanent
  */
-public record CasEntry(Bytes key, long version, Bytes value) {}
+public record CasEntry(Bytes key, long version, Bytes value, @Nullable KeyExpiry expiry) {
+    /** Creates the entry of a permanent key. */
+    public CasEntry(Bytes key, long version, Bytes value) {
+        this(key, version, value, null);
+    }
+}

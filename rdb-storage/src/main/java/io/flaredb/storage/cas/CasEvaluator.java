@@ -4,18 +4,23 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionVariable;
+import io.flaredb.storage.meta.RegionVariables;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -38,8 +43,8 @@ import org.jspecify.annotations.Nullable;
 public final class CasEvaluator {
     /** The CAS entries that were committed before the batch. */
     public interface CommittedState {
-        /** Returns the key's version, or 0 if the key is absent. */
-        long version(Bytes key);
+        /** Returns the key's version and expiry, or {@link CasHeader#ABSENT}. */
+        CasHeader header(Bytes key);
 
         /** Returns the key's version and value, or null if the key is absent. */
         @Nullable CasValue getVersioned(Bytes key);
@@ -51,6 +56,8 @@ public final class CasEvaluator {
     /** Overrides {@link #deletedRanges}. A null value marks a deleted key. */
     private Map<Bytes, @Nullable CasValue> written = new HashMap<>();
 
+    private final List<ExpiryUpdate> expiryUpdates = new ArrayList<>();
+    private RegionVariables variables;
     private long versionFloor;
     private long highestVersion;
     private long versionBase;
@@ -65,60 +72,84 @@ public final class CasEvaluator {
         this.versionFloor = state.versionFloor();
         this.highestVersion = state.highestVersion();
         this.versionBase = state.versionBase();
+        this.variables = state.variables();
     }
 
     /** Writes the key unconditionally and returns its new version. */
-    public long put(Bytes key, Bytes value) {
-        return write(key, nextVersion(key, version(key)), value);
+    public long put(Bytes key, Bytes value, ExpiryChange expiry) {
+        CasHeader current = header(key);
+        return write(key, current, nextVersion(key, current.version()), value, expiry);
     }
 
     /** Writes the key if it has the expected version. */
-    public CasOutcome compareAndSwap(Bytes key, long expectedVersion, Bytes value) {
-        if (version(key) != expectedVersion) {
+    public CasOutcome compareAndSwap(
+            Bytes key, long expectedVersion, Bytes value, ExpiryChange expiry) {
+        CasHeader current = header(key);
+        if (current.version() != expectedVersion) {
             return conflict(key);
         }
-        return new CasOutcome.Swapped(write(key, nextVersion(key, expectedVersion), value));
+        return new CasOutcome.Swapped(
+                write(key, current, nextVersion(key, expectedVersion), value, expiry));
     }
 
     /** Deletes the key if it has the expected version. */
     public CasOutcome compareAndDelete(Bytes key, long expectedVersion) {
-        if (version(key) != expectedVersion) {
+        CasHeader current = header(key);
+        if (current.version() != expectedVersion) {
             return conflict(key);
         }
-        delete(key, expectedVersion);
+        delete(key, current);
         return new CasOutcome.Swapped(0);
+    }
+
+    /**
+     * Deletes the key if it has an expiry that meets the condition. Returns the version that it
+     * had, or 0 if nothing was deleted.
+     */
+    public long expire(Bytes key, Predicate<KeyExpiry> condition) {
+        CasHeader current = header(key);
+        KeyExpiry expiry = current.expiry();
+        if (expiry == null || !condition.test(expiry)) {
+            return 0;
+        }
+        delete(key, current);
+        return current.version();
     }
 
     /** Executes all steps if every key has its expected version, and none otherwise. */
     public CasBatchOutcome compareAndSwapAll(List<CasStep> steps) {
-        List<Long> versions = new ArrayList<>(steps.size());
+        List<CasHeader> current = new ArrayList<>(steps.size());
         Set<Bytes> keys = new HashSet<>();
         boolean conflict = false;
         for (CasStep step : steps) {
             if (!keys.add(step.key())) {
                 throw new IllegalArgumentException("key " + step.key() + " is in the batch twice");
             }
-            long version = version(step.key());
-            versions.add(version);
-            conflict |= version != step.expectedVersion();
+            CasHeader header = header(step.key());
+            current.add(header);
+            conflict |=
+                    step instanceof CasStep.Conditional conditional
+                            && header.version() != conditional.expectedVersion();
         }
         if (conflict) {
-            return new CasBatchOutcome(false, versions);
+            return new CasBatchOutcome(false, current.stream().map(CasHeader::version).toList());
         }
         // Compute every version before the first change, because nextVersion may throw.
         List<Long> next = new ArrayList<>(steps.size());
-        for (CasStep step : steps) {
+        for (int i = 0; i < steps.size(); i++) {
             next.add(
-                    switch (step) {
-                        case CasStep.Swap _ -> nextVersion(step.key(), step.expectedVersion());
+                    switch (steps.get(i)) {
+                        case CasStep.Write write ->
+                                nextVersion(write.key(), current.get(i).version());
                         case CasStep.Delete _ -> 0L;
-                        case CasStep.Check _ -> step.expectedVersion();
+                        case CasStep.Check check -> check.expectedVersion();
                     });
         }
         for (int i = 0; i < steps.size(); i++) {
             switch (steps.get(i)) {
-                case CasStep.Swap(Bytes key, long _, Bytes value) -> write(key, next.get(i), value);
-                case CasStep.Delete(Bytes key, long version) -> delete(key, version);
+                case CasStep.Write step ->
+                        write(step.key(), current.get(i), next.get(i), step.value(), step.expiry());
+                case CasStep.Delete step -> delete(step.key(), current.get(i));
                 case CasStep.Check _ -> {}
             }
         }
@@ -135,6 +166,7 @@ public final class CasEvaluator {
         sorted.subMap(range.startInclusive(), KeyRangeSet.endOf(range)).clear();
         written = sorted;
         deletedRanges.add(range);
+        expiryUpdates.add(new ExpiryUpdate.RangeDeleted(range));
         versionFloor = maxUnsigned(versionFloor, highestVersion);
     }
 
@@ -143,13 +175,29 @@ public final class CasEvaluator {
         versionBase = maxUnsigned(versionBase, base);
     }
 
+    /** Raises a region variable. A value below the current one has no effect. */
+    public void raise(RegionVariable variable, long value) {
+        variables = variables.raise(variable, value);
+    }
+
+    /** Returns the changes to the expiry index so far, in order. */
+    public List<ExpiryUpdate> expiryUpdates() {
+        return Collections.unmodifiableList(expiryUpdates);
+    }
+
+    /** Returns the value of a region variable after the changes so far. */
+    public long variable(RegionVariable variable) {
+        return variables.get(variable);
+    }
+
     /** Returns the region's apply state after the writes so far. */
     public ApplyState applyState(long appliedIndex) {
-        return new ApplyState(appliedIndex, versionFloor, highestVersion, versionBase);
+        return new ApplyState(appliedIndex, versionFloor, highestVersion, versionBase, variables);
     }
 
     /** Adds the net effect of the batch to {@code writes}. */
     public void addTo(WriteSet writes) {
+        addIndexChanges(writes);
         for (KeyRange range : deletedRanges.ranges()) {
             writes.add(new RangeDeletion(ColumnFamily.CAS, range));
         }
@@ -161,16 +209,54 @@ public final class CasEvaluator {
                                 value == null ? null : CasRecord.encode(value))));
     }
 
-    private long write(Bytes key, long version, Bytes value) {
-        written.put(key, new CasValue(version, value));
+    private void addIndexChanges(WriteSet writes) {
+        for (ExpiryUpdate update : expiryUpdates) {
+            switch (update) {
+                case ExpiryUpdate.KeyChanged(Bytes key, _, KeyExpiry after) ->
+                        writes.add(
+                                new Mutation(
+                                        ColumnFamily.EXPIRY,
+                                        key,
+                                        after == null ? null : CasRecord.encodeIndexEntry(after)));
+                case ExpiryUpdate.RangeDeleted(KeyRange range) ->
+                        writes.add(new RangeDeletion(ColumnFamily.EXPIRY, range));
+            }
+        }
+    }
+
+    private long write(
+            Bytes key, CasHeader current, long version, Bytes value, ExpiryChange change) {
+        KeyExpiry expiry = current.expiry();
+        if (!(change instanceof ExpiryChange.Keep)) {
+            expiry = resolve(change, expiry);
+            updateIndex(key, current, expiry);
+        }
+        written.put(key, new CasValue(version, value, expiry));
         highestVersion = maxUnsigned(highestVersion, version);
         return version;
     }
 
-    private void delete(Bytes key, long version) {
-        if (version != 0) {
+    private @Nullable KeyExpiry resolve(ExpiryChange change, @Nullable KeyExpiry current) {
+        return switch (change) {
+            case ExpiryChange.Keep _ -> current;
+            case ExpiryChange.Clear _ -> null;
+            case ExpiryChange.After(long ttlMillis) ->
+                    KeyExpiry.Deadline.after(variable(RegionVariable.REGION_TIME), ttlMillis);
+            case ExpiryChange.Attach(Bytes leaseId) -> new KeyExpiry.Attached(leaseId);
+        };
+    }
+
+    private void delete(Bytes key, CasHeader current) {
+        if (current.version() != 0) {
             written.put(key, null);
-            versionFloor = maxUnsigned(versionFloor, version);
+            updateIndex(key, current, null);
+            versionFloor = maxUnsigned(versionFloor, current.version());
+        }
+    }
+
+    private void updateIndex(Bytes key, CasHeader current, @Nullable KeyExpiry next) {
+        if (!Objects.equals(current.expiry(), next)) {
+            expiryUpdates.add(new ExpiryUpdate.KeyChanged(key, current.expiry(), next));
         }
     }
 
@@ -183,12 +269,13 @@ public final class CasEvaluator {
         return last + 1;
     }
 
-    private long version(Bytes key) {
+    /** Returns the key's version and expiry after the writes so far. */
+    public CasHeader header(Bytes key) {
         CasValue uncommitted = written.get(key);
         if (uncommitted != null) {
-            return uncommitted.version();
+            return new CasHeader(uncommitted.version(), uncommitted.expiry());
         }
-        return isDeleted(key) ? 0 : committed.version(key);
+        return isDeleted(key) ? CasHeader.ABSENT : committed.header(key);
     }
 
     private CasOutcome conflict(Bytes key) {

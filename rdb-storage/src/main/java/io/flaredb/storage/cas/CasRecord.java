@@ -1,55 +1,136 @@
 package io.flaredb.storage.cas;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DataCorruptionException;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Encodes and decodes the stored value of a CAS key.
+ * Encodes and decodes the stored value of a CAS key, and its entry in the expiry index. All numbers
+ * are big-endian.
  *
  * <pre>
- *  0               8
- * +---------------+----------------+
- * | version       | value          |
- * | u64 BE, not 0 | 0 to 4 MiB     |
- * +---------------+----------------+
+ * permanent key   [u64 version, not 0][value]
+ * expiring key    [u64 0][u64 version, not 0][expiry][value]
+ * index entry     [expiry]
+ *
+ * expiry          [u8 1][u64 deadline in region time, ms] or [u8 2][lease ID, 16 bytes]
  * </pre>
  */
 public final class CasRecord {
+    /** The maximum number of bytes that precede the value. */
+    public static final int MAX_HEADER_BYTES = 2 * Long.BYTES + 1 + ExpiryLimits.LEASE_ID_BYTES;
+
+    private static final byte DEADLINE = 1;
+    private static final byte ATTACHED = 2;
+
     private CasRecord() {}
 
     public static byte[] encode(CasValue record) {
         byte[] value = record.value().unsafeArray();
-        return ByteBuffer.allocate(Long.BYTES + value.length)
-                .putLong(record.version())
-                .put(value)
-                .array();
+        KeyExpiry expiry = record.expiry();
+        ByteBuffer out = ByteBuffer.allocate(headerSize(expiry) + value.length);
+        if (expiry == null) {
+            out.putLong(record.version());
+        } else {
+            putExpiry(out.putLong(0).putLong(record.version()), expiry);
+        }
+        return out.put(value).array();
     }
 
     /**
      * Decodes a stored value.
      *
-     * @throws DataCorruptionException if {@code stored} is too short or has version 0
+     * @throws DataCorruptionException if {@code stored} has no valid header
      */
     public static CasValue decode(Bytes key, byte[] stored) {
-        return new CasValue(
-                version(key, stored),
-                Bytes.wrap(Arrays.copyOfRange(stored, Long.BYTES, stored.length)));
+        CasHeader header = header(key, stored);
+        byte[] value = Arrays.copyOfRange(stored, headerSize(header.expiry()), stored.length);
+        return new CasValue(header.version(), Bytes.wrap(value), header.expiry());
     }
 
     /**
-     * Decodes only the version.
+     * Decodes only the version and expiry.
      *
-     * @param stored at least the first eight bytes of the stored value
-     * @throws DataCorruptionException if {@code stored} is too short or has version 0
+     * @param stored the stored value, or at least its first {@link #MAX_HEADER_BYTES} bytes
+     * @throws DataCorruptionException if {@code stored} has no valid header
      */
-    public static long version(Bytes key, byte[] stored) {
-        long version = stored.length < Long.BYTES ? 0 : ByteBuffer.wrap(stored).getLong();
-        if (version == 0) {
-            throw new DataCorruptionException(
-                    "the entry of key " + key + " in column family cas has no version", null);
+    public static CasHeader header(Bytes key, byte[] stored) {
+        long version = longAt(stored, 0);
+        if (version != 0) {
+            return new CasHeader(version, null);
         }
-        return version;
+        version = longAt(stored, Long.BYTES);
+        if (version == 0) {
+            throw corrupt(key, ColumnFamily.CAS, "version");
+        }
+        return new CasHeader(
+                version,
+                getExpiry(key, ColumnFamily.CAS, ByteBuffer.wrap(stored).position(2 * Long.BYTES)));
+    }
+
+    /** Returns the number of bytes that precede the value of a key with this expiry. */
+    public static int headerSize(@Nullable KeyExpiry expiry) {
+        return expiry == null ? Long.BYTES : 2 * Long.BYTES + sizeOf(expiry);
+    }
+
+    /** Encodes an entry of the expiry index. */
+    public static byte[] encodeIndexEntry(KeyExpiry expiry) {
+        return putExpiry(ByteBuffer.allocate(sizeOf(expiry)), expiry).array();
+    }
+
+    /**
+     * Decodes an entry of the expiry index.
+     *
+     * @throws DataCorruptionException if {@code stored} is not a valid entry
+     */
+    public static ExpiryEntry decodeIndexEntry(Bytes key, byte[] stored) {
+        KeyExpiry expiry = getExpiry(key, ColumnFamily.EXPIRY, ByteBuffer.wrap(stored));
+        if (stored.length != sizeOf(expiry)) {
+            throw corrupt(key, ColumnFamily.EXPIRY, "valid expiry");
+        }
+        return new ExpiryEntry(key, expiry);
+    }
+
+    /** Returns 0 if the array is too short. */
+    private static long longAt(byte[] stored, int offset) {
+        return stored.length < offset + Long.BYTES ? 0 : ByteBuffer.wrap(stored).getLong(offset);
+    }
+
+    private static int sizeOf(KeyExpiry expiry) {
+        return 1
+                + (expiry instanceof KeyExpiry.Deadline ? Long.BYTES : ExpiryLimits.LEASE_ID_BYTES);
+    }
+
+    private static ByteBuffer putExpiry(ByteBuffer out, KeyExpiry expiry) {
+        return switch (expiry) {
+            case KeyExpiry.Deadline(long millis) -> out.put(DEADLINE).putLong(millis);
+            case KeyExpiry.Attached(Bytes leaseId) -> out.put(ATTACHED).put(leaseId.unsafeArray());
+        };
+    }
+
+    private static KeyExpiry getExpiry(Bytes key, ColumnFamily family, ByteBuffer in) {
+        byte kind = in.hasRemaining() ? in.get() : 0;
+        if (kind == DEADLINE && in.remaining() >= Long.BYTES) {
+            long millis = in.getLong();
+            if (millis >= 0) {
+                return new KeyExpiry.Deadline(millis);
+            }
+        } else if (kind == ATTACHED && in.remaining() >= ExpiryLimits.LEASE_ID_BYTES) {
+            byte[] leaseId = new byte[ExpiryLimits.LEASE_ID_BYTES];
+            in.get(leaseId);
+            return new KeyExpiry.Attached(Bytes.wrap(leaseId));
+        }
+        throw corrupt(key, family, "valid expiry");
+    }
+
+    private static DataCorruptionException corrupt(Bytes key, ColumnFamily family, String field) {
+        return new DataCorruptionException(
+                "the entry of key %s in column family %s has no %s"
+                        .formatted(key, family.familyName(), field),
+                null);
     }
 }

@@ -2,19 +2,38 @@ package io.flaredb.storage.cas;
 
 import io.flaredb.bytes.Bytes;
 
-/** One conditional operation in an all-or-nothing group of CAS writes. */
+/** One operation in an all-or-nothing group of CAS writes. */
 public sealed interface CasStep {
     Bytes key();
 
-    /** Returns the version that the key must have, unsigned; 0 means that it must be absent. */
-    long expectedVersion();
+    /** A step that requires its key to have a version. */
+    sealed interface Conditional extends CasStep {
+        /** Returns the version that the key must have, unsigned; 0 means that it must be absent. */
+        long expectedVersion();
+    }
 
-    /** Writes {@code value}. */
-    record Swap(Bytes key, long expectedVersion, Bytes value) implements CasStep {}
+    /** A step that writes a value. */
+    sealed interface Write extends CasStep {
+        Bytes value();
+
+        ExpiryChange expiry();
+    }
+
+    /** Writes {@code value} if the key has the expected version. */
+    record Swap(Bytes key, long expectedVersion, Bytes value, ExpiryChange expiry)
+            implements Conditional, Write {
+        /** Creates a step that keeps the key's expiry. */
+        public Swap(Bytes key, long expectedVersion, Bytes value) {
+            this(key, expectedVersion, value, ExpiryChange.KEEP);
+        }
+    }
+
+    /** Writes {@code value} regardless of the key's version. */
+    record Put(Bytes key, Bytes value, ExpiryChange expiry) implements Write {}
 
     /** Deletes the key if it exists. */
-    record Delete(Bytes key, long expectedVersion) implements CasStep {}
+    record Delete(Bytes key, long expectedVersion) implements Conditional {}
 
     /** Only checks the version. */
-    record Check(Bytes key, long expectedVersion) implements CasStep {}
+    record Check(Bytes key, long expectedVersion) implements Conditional {}
 }

@@ -1,10 +1,17 @@
 package io.flaredb.storage.cas;
 
 import io.flaredb.bytes.Bytes;
+import org.jspecify.annotations.Nullable;
 
 /**
- * The version and value of a CAS key.
+ * The version, value and expiry of a CAS key.
  *
  * @param version unsigned, never 0
+ * @param expiry null if the key is permanent
  */
-public record CasValue(long version, Bytes value) {}
+public record CasValue(long version, Bytes value, @Nullable KeyExpiry expiry) {
+    /** Creates the value of a permanent key. */
+    public CasValue(long version, Bytes value) {
+        this(version, value, null);
+    }
+}

@@ -5,6 +5,7 @@ import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.StorageOptions;
 import java.nio.file.Files;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -60,7 +61,12 @@ public final class DiskSpaceMonitor {
         this.directory = directory;
         // Each column family may have to flush a full memtable while a WAL of the same size exists.
         // The Raft log counts as one more, because it is compacted only up to the flushed index.
-        long forFlushes = 2L * (ColumnFamily.values().length + 1) * options.writeBufferBytes();
+        // The column families that are created on demand hold no user values and fit in the margin.
+        long families =
+                Stream.of(ColumnFamily.values())
+                        .filter(family -> !family.isCreatedOnDemand())
+                        .count();
+        long forFlushes = 2 * (families + 1) * options.writeBufferBytes();
         this.reserveBytes =
                 Math.min(
                         Math.max(forFlushes, MIN_RESERVE_BYTES),

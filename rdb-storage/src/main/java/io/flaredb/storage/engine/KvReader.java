@@ -10,6 +10,7 @@ import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasEvaluator;
+import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.mutation.KeyRangeSet;
@@ -57,9 +58,14 @@ final class KvReader implements CasEvaluator.CommittedState {
     }
 
     @Override
-    public long version(Bytes key) {
-        byte[] prefix = read(ColumnFamily.CAS, key, Long.BYTES, RocksStore::get);
-        return prefix == null ? 0 : CasRecord.version(key, prefix);
+    public CasHeader header(Bytes key) {
+        byte[] prefix = read(ColumnFamily.CAS, key, CasRecord.MAX_HEADER_BYTES, RocksStore::get);
+        return prefix == null ? CasHeader.ABSENT : CasRecord.header(key, prefix);
+    }
+
+    @Nullable Bytes getLease(Bytes leaseId) {
+        byte[] stored = read(ColumnFamily.LEASES, leaseId, Integer.MAX_VALUE, RocksStore::get);
+        return stored == null ? null : Bytes.wrap(stored);
     }
 
     void prefetchVersions(List<Bytes> keys) {
@@ -114,22 +120,27 @@ final class KvReader implements CasEvaluator.CommittedState {
     }
 
     ScanPage<RawEntry> scan(RangeScan scan) {
-        return handle.use(store -> scan(store, ColumnFamily.RAW, scan, 0, KvReader::rawEntry));
+        return scan(ColumnFamily.RAW, scan, KvReader::rawEntry);
     }
 
     ScanPage<CasEntry> scanVersioned(RangeScan scan) {
-        return handle.use(
-                store -> scan(store, ColumnFamily.CAS, scan, Long.BYTES, KvReader::casEntry));
+        return scan(ColumnFamily.CAS, scan, KvReader::casEntry);
     }
 
-    /**
-     * @param headerBytes the length of the stored value's prefix that a keys-only scan still reads
-     */
+    <E> ScanPage<E> scan(ColumnFamily family, RangeScan scan, BiFunction<Bytes, byte[], E> decode) {
+        return handle.use(store -> scan(store, family, scan, decode));
+    }
+
+    /** Returns the part of the cursor's CAS record that precedes the value. */
+    private static byte[] casHeader(Bytes key, RangeCursor cursor, int size) {
+        byte[] prefix = cursor.valuePrefix(Math.min(CasRecord.MAX_HEADER_BYTES, size));
+        return Arrays.copyOf(prefix, CasRecord.headerSize(CasRecord.header(key, prefix).expiry()));
+    }
+
     private static <E> ScanPage<E> scan(
             RocksStore store,
             ColumnFamily family,
             RangeScan scan,
-            int headerBytes,
             BiFunction<Bytes, byte[], E> decode) {
         List<E> entries = new ArrayList<>();
         long returnedBytes = 0;
@@ -146,7 +157,10 @@ final class KvReader implements CasEvaluator.CommittedState {
                 if (scan.keysOnly()) {
                     int size = cursor.valueSize();
                     skippedBytes += size;
-                    stored = cursor.valuePrefix(Math.min(headerBytes, size));
+                    stored =
+                            family == ColumnFamily.CAS
+                                    ? casHeader(key, cursor, size)
+                                    : cursor.valuePrefix(0);
                 } else {
                     stored = cursor.value();
                 }
@@ -237,12 +251,12 @@ final class KvReader implements CasEvaluator.CommittedState {
         return stored;
     }
 
-    private static RawEntry rawEntry(Bytes key, byte[] stored) {
+    static RawEntry rawEntry(Bytes key, byte[] stored) {
         return new RawEntry(key, Bytes.wrap(stored));
     }
 
     private static CasEntry casEntry(Bytes key, byte[] stored) {
         CasValue decoded = CasRecord.decode(key, stored);
-        return new CasEntry(key, decoded.version(), decoded.value());
+        return new CasEntry(key, decoded.version(), decoded.value(), decoded.expiry());
     }
 }

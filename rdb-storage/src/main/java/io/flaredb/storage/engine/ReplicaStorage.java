@@ -333,6 +333,9 @@ public final class ReplicaStorage {
                         ? exported
                         : exported.withAppliedIndex(minAppliedIndex);
         FailPoint.INSTALL_FETCHED.reached();
+        if (files.hasExpiryOrWatchState()) {
+            engine.upgradeForExpiry();
+        }
         saveInstallState(region, INSTALLING);
         FailPoint.INSTALL_MARKED.reached();
         clear(region, range);

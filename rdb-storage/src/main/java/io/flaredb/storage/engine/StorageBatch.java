@@ -11,15 +11,22 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.WriteFailedException;
 import io.flaredb.storage.cas.CasBatchOutcome;
 import io.flaredb.storage.cas.CasEvaluator;
+import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.storage.cas.ExpiryUpdate;
+import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.meta.RegionMetadata;
+import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -43,6 +50,7 @@ public final class StorageBatch implements AutoCloseable {
     private final ApplyState committedState;
     private final WriteSet writes = new WriteSet();
     private final CasEvaluator cas;
+    private final Map<Bytes, @Nullable Bytes> leases = new HashMap<>(); // null marks a deletion
     private long appliedIndex;
     private boolean finished;
 
@@ -113,16 +121,99 @@ public final class StorageBatch implements AutoCloseable {
         return cas.get(key);
     }
 
-    /** Writes a CAS key regardless of its current version and returns its new version. */
-    public long putVersioned(Bytes key, Bytes value) {
-        checkEntry(key, value);
-        return cas.put(key, value);
+    /** Reads the version and expiry of a CAS key, including the writes of this batch. */
+    public CasHeader getHeader(Bytes key) {
+        checkKey(key);
+        return cas.header(key);
     }
 
-    /** Writes a CAS key if it has the expected version. */
-    public CasOutcome compareAndSwap(Bytes key, long expectedVersion, Bytes value) {
+    /**
+     * Writes a CAS key regardless of its current version and returns its new version.
+     *
+     * @param expiry a TTL counts from the current {@link RegionVariable#REGION_TIME}
+     */
+    public long putVersioned(Bytes key, Bytes value, ExpiryChange expiry) {
         checkEntry(key, value);
-        return cas.compareAndSwap(key, expectedVersion, value);
+        return cas.put(key, value, expiry);
+    }
+
+    /** Writes a CAS key if it has the expected version; see {@link #putVersioned}. */
+    public CasOutcome compareAndSwap(
+            Bytes key, long expectedVersion, Bytes value, ExpiryChange expiry) {
+        checkEntry(key, value);
+        return cas.compareAndSwap(key, expectedVersion, value, expiry);
+    }
+
+    /** Writes a CAS key if it has the expected version, and keeps its expiry. */
+    public CasOutcome compareAndSwap(Bytes key, long expectedVersion, Bytes value) {
+        return compareAndSwap(key, expectedVersion, value, ExpiryChange.KEEP);
+    }
+
+    /**
+     * Deletes a CAS key if its deadline has passed in region time. Returns the version that it had,
+     * or 0 if nothing was deleted.
+     */
+    public long expireIfDue(Bytes key) {
+        checkOpen();
+        long nowMillis = variable(RegionVariable.REGION_TIME);
+        return cas.expire(
+                key,
+                expiry ->
+                        expiry instanceof KeyExpiry.Deadline deadline
+                                && deadline.hasPassed(nowMillis));
+    }
+
+    /**
+     * Deletes a CAS key if it is attached to the lease. Returns the version that it had, or 0 if
+     * nothing was deleted.
+     */
+    public long expireIfAttached(Bytes key, Bytes leaseId) {
+        checkOpen();
+        return cas.expire(key, new KeyExpiry.Attached(leaseId)::equals);
+    }
+
+    /** Returns the changes that this batch has made to the expiry index, in order. */
+    public List<ExpiryUpdate> expiryUpdates() {
+        return cas.expiryUpdates();
+    }
+
+    /**
+     * Returns the stored form of a lease, including the writes of this batch, or null if there is
+     * none.
+     */
+    public @Nullable Bytes getLease(Bytes leaseId) {
+        checkKey(leaseId);
+        return leases.containsKey(leaseId) ? leases.get(leaseId) : engine.getLease(leaseId);
+    }
+
+    /** Writes a lease. The engine does not interpret {@code stored}. */
+    public void putLease(Bytes leaseId, Bytes stored) {
+        checkEntry(leaseId, stored);
+        leases.put(leaseId, stored);
+    }
+
+    /** Deletes a lease if it exists. The keys that are attached to it are not deleted. */
+    public void deleteLease(Bytes leaseId) {
+        checkKey(leaseId);
+        leases.put(leaseId, null);
+    }
+
+    /** Returns the value of a region variable, including the changes of this batch. */
+    public long variable(RegionVariable variable) {
+        return cas.variable(variable);
+    }
+
+    /**
+     * Raises a region variable to {@code value}, which is unsigned. A lower value has no effect.
+     */
+    public void raise(RegionVariable variable, long value) {
+        checkOpen();
+        cas.raise(variable, value);
+    }
+
+    /** Returns the region's version base, unsigned, including the changes of this batch. */
+    public long versionBase() {
+        return cas.applyState(appliedIndex).versionBase();
     }
 
     /** Deletes a CAS key if it has the expected version. */
@@ -140,7 +231,7 @@ public final class StorageBatch implements AutoCloseable {
         checkOpen();
         for (CasStep step : steps) {
             switch (step) {
-                case CasStep.Swap(Bytes key, long _, Bytes value) -> checkEntry(key, value);
+                case CasStep.Write write -> checkEntry(write.key(), write.value());
                 case CasStep.Delete _, CasStep.Check _ -> checkKey(step.key());
             }
         }
@@ -202,6 +293,15 @@ public final class StorageBatch implements AutoCloseable {
         finished = true;
         ApplyState state = cas.applyState(appliedIndex);
         cas.addTo(writes);
+        leases.forEach((id, stored) ->
+                writes.add(
+                        new Mutation(
+                                ColumnFamily.LEASES,
+                                id,
+                                stored == null ? null : stored.unsafeArray())));
+        if (needsExpiryFormat(state)) {
+            engine.upgradeForExpiry();
+        }
         RegionMetadata.addChanges(writes, region, committedState, state);
         if (!writes.isEmpty()) {
             FailPoint.APPLYING.reached();
@@ -215,6 +315,15 @@ public final class StorageBatch implements AutoCloseable {
     public void close() {
         finished = true;
         engine.release(this);
+    }
+
+    private boolean needsExpiryFormat(ApplyState state) {
+        for (ExpiryUpdate update : cas.expiryUpdates()) {
+            if (update instanceof ExpiryUpdate.KeyChanged) {
+                return true;
+            }
+        }
+        return !leases.isEmpty() || !state.variables().values().isEmpty();
     }
 
     private void checkOpen() {

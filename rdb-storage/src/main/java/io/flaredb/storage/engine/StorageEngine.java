@@ -20,8 +20,11 @@ import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.StorageStats;
 import io.flaredb.storage.WriteFailedException;
 import io.flaredb.storage.cas.CasEntry;
+import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasOutcome;
+import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryEntry;
 import io.flaredb.storage.datadir.DataDirectory;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.meta.ApplyState;
@@ -70,6 +73,7 @@ public final class StorageEngine implements AutoCloseable {
     private final WriteFailureGuard guard;
     private final DiskSpaceMonitor space;
     private final ReplicaStorage replicas;
+    private volatile boolean upgradedForExpiry;
     private final ReentrantLock writer = new ReentrantLock();
     private @Nullable StorageBatch openBatch; // guarded by writer
 
@@ -372,6 +376,33 @@ public final class StorageEngine implements AutoCloseable {
     }
 
     /**
+     * Reads one page of the expiry index, which lists the CAS keys that expire, like {@link
+     * #scan(RangeScan)}. It reads no values.
+     */
+    public ScanPage<ExpiryEntry> scanExpiries(KeyRange range, int limit, long maxBytes) {
+        return reader.scan(
+                ColumnFamily.EXPIRY,
+                new RangeScan(range, limit, maxBytes),
+                CasRecord::decodeIndexEntry);
+    }
+
+    /** Returns the version and expiry of a CAS key, or {@link CasHeader#ABSENT}. */
+    public CasHeader getHeader(Bytes key) {
+        return reader.header(key);
+    }
+
+    /** Returns the stored form of a lease, or null if there is none. */
+    public @Nullable Bytes getLease(Bytes leaseId) {
+        return reader.getLease(leaseId);
+    }
+
+    /** Reads one page of leases, keyed by their IDs, like {@link #scan(RangeScan)}. */
+    public ScanPage<RawEntry> scanLeases(KeyRange range, int limit, long maxBytes) {
+        return reader.scan(
+                ColumnFamily.LEASES, new RangeScan(range, limit, maxBytes), KvReader::rawEntry);
+    }
+
+    /**
      * Counts raw keys from the start of a range, at a single point in time. Counting stops after
      * {@code limit} keys or 64 MiB of values, which bounds the work of one call.
      *
@@ -421,6 +452,17 @@ public final class StorageEngine implements AutoCloseable {
             directory.close();
         } finally {
             writer.unlock();
+        }
+    }
+
+    /**
+     * Upgrades the data directory, once. Call it before storing an expiry, a lease or a region
+     * variable.
+     */
+    void upgradeForExpiry() {
+        if (!upgradedForExpiry) {
+            change(StoreFormat::upgradeForExpiry);
+            upgradedForExpiry = true;
         }
     }
 

@@ -29,6 +29,12 @@ final class StoreFormat {
      */
     static final int PD_VERSION = 9;
 
+    /**
+     * The version of a store's directory that has the column families that are {@linkplain
+     * ColumnFamily#isCreatedOnDemand created on demand}, and may have region variables.
+     */
+    static final int EXPIRY_VERSION = 10;
+
     private StoreFormat() {}
 
     /** Completes the creation of a new instance, or validates an existing one. */
@@ -43,17 +49,20 @@ final class StoreFormat {
             return;
         }
         int version = StateValue.toU32(StateKey.FORMAT, stored);
-        if (version != VERSION && version != PD_VERSION) {
+        if (version != VERSION && version != PD_VERSION && version != EXPIRY_VERSION) {
             throw new DataDirectoryUnusableException(
-                    ("data directory %s has format %s, but this version of FlareDB supports only"
-                                    + " formats %s and %s; use the version that created it, or a new data"
-                                    + " directory")
+                    ("data directory %s has format %s, but this version of FlareDB supports"
+                                    + " only formats %s to %s; use the version that created it, or a new"
+                                    + " data directory")
                             .formatted(
                                     directory,
                                     Integer.toUnsignedString(version),
                                     VERSION,
-                                    PD_VERSION),
+                                    EXPIRY_VERSION),
                     null);
+        }
+        if (version != EXPIRY_VERSION) {
+            missing.removeIf(ColumnFamily::isCreatedOnDemand);
         }
         if (!missing.isEmpty()) {
             throw new DataCorruptionException(
@@ -69,27 +78,49 @@ final class StoreFormat {
                     "data directory " + directory + " contains data that FlareDB did not write",
                     null);
         }
-        store.missingFamilies().forEach(store::createFamily);
-        write(directory, store, VERSION);
+        try {
+            for (ColumnFamily family : ColumnFamily.values()) {
+                if (!family.isCreatedOnDemand()) {
+                    store.createFamily(family);
+                }
+            }
+            write(store, VERSION);
+        } catch (RocksDBException e) {
+            throw RocksErrors.onOpen(directory, e);
+        }
+    }
+
+    /**
+     * Durably creates the remaining column families and then sets {@link #EXPIRY_VERSION}.
+     * Idempotent, so a call after a crash completes an interrupted one.
+     */
+    static void upgradeForExpiry(RocksStore store) throws RocksDBException {
+        for (ColumnFamily family : ColumnFamily.values()) {
+            store.createFamily(family);
+        }
+        write(store, EXPIRY_VERSION);
     }
 
     /** Durably sets {@link #PD_VERSION}. Call it before a placement driver uses its Raft log. */
     static void upgradePlacementDriver(Path directory, RocksStore store) {
-        byte[] stored = store.get(ColumnFamily.RAFT_STATE, StateKey.FORMAT.encode());
-        if (!Arrays.equals(stored, StateValue.ofU32(PD_VERSION))) {
-            write(directory, store, PD_VERSION);
+        try {
+            write(store, PD_VERSION);
+        } catch (RocksDBException e) {
+            throw RocksErrors.onOpen(directory, e);
         }
     }
 
-    private static void write(Path directory, RocksStore store, int version) {
+    private static void write(RocksStore store, int version) throws RocksDBException {
+        byte[] stored = store.get(ColumnFamily.RAFT_STATE, StateKey.FORMAT.encode());
+        if (Arrays.equals(stored, StateValue.ofU32(version))) {
+            return;
+        }
         try (WriteBatch batch = new WriteBatch()) {
             batch.put(
                     store.handle(ColumnFamily.RAFT_STATE),
                     StateKey.FORMAT.encode(),
                     StateValue.ofU32(version));
-            store.write(batch);
-        } catch (RocksDBException e) {
-            throw RocksErrors.onOpen(directory, e);
+            store.writeThenSync(batch);
         }
     }
 }

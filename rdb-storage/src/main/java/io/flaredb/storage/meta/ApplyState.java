@@ -1,8 +1,8 @@
 package io.flaredb.storage.meta;
 
 /**
- * The applied index and the version counters of a region. All are unsigned, start at 0, and are
- * written atomically with the data that they describe.
+ * The applied index, the version counters and the variables of a region. All are unsigned, start at
+ * 0, and are written atomically with the data that they describe.
  *
  * @param appliedIndex the index of the last applied log entry
  * @param versionFloor the deleted-version high-water mark: at least the version of every CAS entry
@@ -13,11 +13,20 @@ package io.flaredb.storage.meta;
  *     the region may have lost writes, so that their versions are not assigned again
  */
 public record ApplyState(
-        long appliedIndex, long versionFloor, long highestVersion, long versionBase) {
+        long appliedIndex,
+        long versionFloor,
+        long highestVersion,
+        long versionBase,
+        RegionVariables variables) {
     /** The state of a region that has applied nothing. */
-    public static final ApplyState NONE = new ApplyState(0, 0, 0, 0);
+    public static final ApplyState NONE = new ApplyState(0, 0, 0, 0, RegionVariables.NONE);
 
     public ApplyState withAppliedIndex(long index) {
-        return new ApplyState(index, versionFloor, highestVersion, versionBase);
+        return new ApplyState(index, versionFloor, highestVersion, versionBase, variables);
+    }
+
+    /** Returns the region time of the last applied timestamp, in milliseconds. */
+    public long regionTimeMillis() {
+        return variables.get(RegionVariable.REGION_TIME);
     }
 }

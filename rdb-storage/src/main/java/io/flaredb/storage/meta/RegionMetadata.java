@@ -8,6 +8,7 @@ import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.WriteSet;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
+import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.Map;
 import org.rocksdb.ColumnFamilyHandle;
@@ -44,11 +45,16 @@ public record RegionMetadata(
     /** Reads a region's apply state from RocksDB, bypassing the write buffer. */
     public static ApplyState readApplyState(
             RocksStore store, ReadOptions options, RegionId region) {
+        Map<RegionVariable, Long> variables = new EnumMap<>(RegionVariable.class);
+        for (RegionVariable variable : RegionVariable.values()) {
+            variables.put(variable, readU64(store, options, new StateKey(region, variable.kind())));
+        }
         return new ApplyState(
                 readU64(store, options, new StateKey(region, StateKey.Kind.APPLIED_INDEX)),
                 readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_FLOOR)),
                 readU64(store, options, new StateKey(region, StateKey.Kind.HIGHEST_VERSION)),
-                readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_BASE)));
+                readU64(store, options, new StateKey(region, StateKey.Kind.VERSION_BASE)),
+                new RegionVariables(variables));
     }
 
     private static long readU64(RocksStore store, ReadOptions options, StateKey key) {
@@ -70,6 +76,14 @@ public record RegionMetadata(
         }
         if (to.versionBase() != from.versionBase()) {
             writes.add(putU64(region, StateKey.Kind.VERSION_BASE, to.versionBase()));
+        }
+        if (!to.variables().equals(from.variables())) {
+            for (RegionVariable variable : RegionVariable.values()) {
+                long value = to.variables().get(variable);
+                if (value != from.variables().get(variable)) {
+                    writes.add(putU64(region, variable.kind(), value));
+                }
+            }
         }
     }
 

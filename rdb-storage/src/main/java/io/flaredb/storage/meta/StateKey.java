@@ -28,9 +28,12 @@ import java.nio.ByteBuffer;
  *                      destroyed; absent: neither
  * 11 highest version   [u64 BE]; absent: 0
  * 12 version base      [u64 BE]; absent: 0
+ * 13 region time       [u64 BE], in milliseconds; absent: 0
+ * 14 lease sequence    [u64 BE]; absent: 0
+ * 15 watched           [u64 BE]; absent: 0
  * </pre>
  *
- * <p>The apply state of a replicated region (kinds 4, 5, 11 and 12) is written without the WAL,
+ * <p>The apply state of a replicated region (kinds 4, 5 and 11 to 15) is written without the WAL,
  * like the data that it describes, and reaches disk in the same atomic flush. All other keys are
  * written to the WAL and synced. They can share a column family because no key is written both ways
  * while its region is replicated, so WAL replay never changes the apply state.
@@ -53,12 +56,19 @@ public record StateKey(RegionId region, Kind kind) {
         SNAPSHOT(9),
         INSTALLING(10),
         HIGHEST_VERSION(11),
-        VERSION_BASE(12);
+        VERSION_BASE(12),
+        REGION_TIME(13),
+        LEASE_SEQUENCE(14),
+        WATCHED(15);
 
         private final int code;
 
         Kind(int code) {
             this.code = code;
+        }
+
+        int code() {
+            return code;
         }
     }
 

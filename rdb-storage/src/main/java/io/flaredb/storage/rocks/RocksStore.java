@@ -25,6 +25,7 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.ColumnFamilyDescriptor;
@@ -69,7 +70,13 @@ public final class RocksStore implements AutoCloseable {
     private final WriteStallRetry stallRetry;
     private final RowCache cache;
     private final WriteBuffer buffered;
-    private final Map<ColumnFamily, ColumnFamilyHandle> handles = new EnumMap<>(ColumnFamily.class);
+    private final Map<ColumnFamily, ColumnFamilyHandle> handles = new ConcurrentHashMap<>();
+
+    /**
+     * Excludes the creation of a column family during a flush, which would omit it and so not be
+     * atomic.
+     */
+    private final Object familyLock = new Object();
 
     /** The range tombstones that {@link FamilyCompactor} has not seen. Guarded by itself. */
     private final Map<ColumnFamily, List<KeyRange>> deletedRanges =
@@ -200,14 +207,21 @@ public final class RocksStore implements AutoCloseable {
         return missing;
     }
 
-    public void createFamily(ColumnFamily family) {
-        try {
-            handles.put(
-                    family,
-                    rocks.createColumnFamily(
-                            new ColumnFamilyDescriptor(family.nameBytes(), rocksOptions.family())));
-        } catch (RocksDBException e) {
-            throw RocksErrors.onOpen(directory, e);
+    /** Returns false for a column family that is created on demand and does not exist yet. */
+    public boolean hasFamily(ColumnFamily family) {
+        return handles.containsKey(family);
+    }
+
+    /** Creates a column family unless it exists, durably on return. */
+    public void createFamily(ColumnFamily family) throws RocksDBException {
+        synchronized (familyLock) {
+            if (!hasFamily(family)) {
+                handles.put(
+                        family,
+                        rocks.createColumnFamily(
+                                new ColumnFamilyDescriptor(
+                                        family.nameBytes(), rocksOptions.family())));
+            }
         }
     }
 
@@ -260,6 +274,9 @@ public final class RocksStore implements AutoCloseable {
      * buffer.
      */
     public byte @Nullable [] get(ColumnFamily family, ReadOptions options, byte[] key) {
+        if (family.isCreatedOnDemand() && !hasFamily(family)) {
+            return null;
+        }
         try {
             return rocks.get(handle(family), options, key);
         } catch (RocksDBException e) {
@@ -475,8 +492,11 @@ public final class RocksStore implements AutoCloseable {
 
     /** Drains the write buffer and flushes all column families atomically. */
     public void flush() throws RocksDBException {
-        buffered.drain();
-        stallRetry.retryAfterDiskFull(() -> rocks.flush(flushNow, List.copyOf(handles.values())));
+        synchronized (familyLock) {
+            buffered.drain();
+            stallRetry.retryAfterDiskFull(
+                    () -> rocks.flush(flushNow, List.copyOf(handles.values())));
+        }
     }
 
     /**
@@ -516,6 +536,9 @@ public final class RocksStore implements AutoCloseable {
     }
 
     public long[] approximateSizesBytes(ColumnFamily family, List<Range> ranges) {
+        if (!hasFamily(family)) {
+            return new long[ranges.size()];
+        }
         drainBeforeRead();
         return rocks.getApproximateSizes(
                 handle(family),

@@ -21,8 +21,9 @@ import org.rocksdb.Snapshot;
 /**
  * A checksum of a replica at one point in time, for comparison with the region's other replicas.
  *
- * @param checksum covers every replicated column family and the region's version counters. It
- *     consists of a CRC-32 and a CRC-32C, so it detects accidental divergence but not tampering
+ * @param checksum covers every replicated column family and the region's version counters and
+ *     variables. It consists of a CRC-32 and a CRC-32C, so it detects accidental divergence but not
+ *     tampering
  * @param rawKeys the number of raw keys
  * @param casKeys the number of CAS keys
  */
@@ -49,6 +50,10 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
             Hasher hasher = new Hasher();
             Map<ColumnFamily, Long> counts = new EnumMap<>(ColumnFamily.class);
             for (ColumnFamily family : ColumnFamily.replicated()) {
+                if (family.isCreatedOnDemand()
+                        && isEmpty(store, family, family.rangeOf(region, range), options)) {
+                    continue; // keeps the checksum comparable with that of older releases
+                }
                 hasher.add(family.nameBytes());
                 try (RangeCursor cursor =
                         new RangeCursor(
@@ -67,12 +72,25 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
                     != 0) { // keeps the checksum comparable with that of older releases
                 hasher.add(StateValue.ofU64(state.versionBase()));
             }
+            state.variables()
+                    .byCode()
+                    .forEach((code, value) -> {
+                        hasher.add(StateValue.ofU32(code));
+                        hasher.add(StateValue.ofU64(value));
+                    });
             return new RegionChecksum(
                     hasher.value(),
                     counts.getOrDefault(ColumnFamily.RAW, 0L),
                     counts.getOrDefault(ColumnFamily.CAS, 0L));
         } finally {
             store.release(snapshot);
+        }
+    }
+
+    private static boolean isEmpty(
+            RocksStore store, ColumnFamily family, KeyRange range, ReadOptions options) {
+        try (RangeCursor cursor = new RangeCursor(store, family, range, options, false)) {
+            return !cursor.next();
         }
     }
 

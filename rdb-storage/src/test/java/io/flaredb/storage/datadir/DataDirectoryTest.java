@@ -144,7 +144,7 @@ final class DataDirectoryTest {
     }
 
     @Test
-    void completesCreationInterruptedBetweenColumnFamilies() {
+    void completesCreationInterruptedBetweenColumnFamilies() throws Exception {
         try (DataDirectory directory = DataDirectory.lock(dir);
                 RocksStore database = RocksStore.open(directory, OPTIONS, new RowCache(0))) {
             database.createFamily(ColumnFamily.CAS);

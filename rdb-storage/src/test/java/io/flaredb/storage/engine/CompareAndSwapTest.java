@@ -12,6 +12,7 @@ import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
@@ -242,7 +243,7 @@ final class CompareAndSwapTest extends EngineFixture {
     }
 
     private long putVersioned(Bytes key) {
-        return evaluate(batch -> batch.putVersioned(key, key));
+        return evaluate(batch -> batch.putVersioned(key, key, ExpiryChange.KEEP));
     }
 
     @Test

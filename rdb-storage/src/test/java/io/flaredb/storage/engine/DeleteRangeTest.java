@@ -11,6 +11,7 @@ import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasOutcome;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.util.Arrays;
 import java.util.List;
 import java.util.function.Consumer;
@@ -53,7 +54,7 @@ final class DeleteRangeTest extends EngineFixture {
 
     private static void putBoth(StorageBatch batch, Bytes key, Bytes value) {
         batch.put(key, value);
-        batch.putVersioned(key, value);
+        batch.putVersioned(key, value, ExpiryChange.KEEP);
     }
 
     private static void deleteBoth(StorageBatch batch) {
@@ -142,7 +143,7 @@ final class DeleteRangeTest extends EngineFixture {
     @EnumSource
     void neverReusesAVersionOfADeletedRange(Form form) {
         fill(form);
-        replicate(batch -> batch.putVersioned(INSIDE, OLD)); // version 2
+        replicate(batch -> batch.putVersioned(INSIDE, OLD, ExpiryChange.KEEP)); // version 2
         reopen();
 
         replicate(batch -> {

@@ -8,6 +8,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.storage.SmallDisk;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.rocks.SkippedTombstones;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -79,7 +80,9 @@ class SpaceReclaimerTest {
 
     @Test
     void reclaimsCasKeys() {
-        forKeys(KEYS, (batch, i) -> batch.putVersioned(key(i), noise(VALUE_BYTES)));
+        forKeys(
+                KEYS,
+                (batch, i) -> batch.putVersioned(key(i), noise(VALUE_BYTES), ExpiryChange.KEEP));
         reclaimer.compactAllData();
         forKeys(KEYS, (batch, i) -> batch.compareAndDelete(key(i), 1));
 

@@ -11,6 +11,7 @@ import io.flaredb.storage.RawStore;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ApplyState;
 import java.nio.file.Path;
@@ -114,7 +115,10 @@ final class ReplicatedFamiliesTest extends EngineFixture {
                     other,
                     batch -> {
                         batch.deleteRangeVersioned(RANGE);
-                        assertThat(batch.putVersioned(Bytes.utf8("b"), Bytes.EMPTY)).isEqualTo(3);
+                        assertThat(
+                                        batch.putVersioned(
+                                                Bytes.utf8("b"), Bytes.EMPTY, ExpiryChange.KEEP))
+                                .isEqualTo(3);
                     });
         }
     }
@@ -132,7 +136,11 @@ final class ReplicatedFamiliesTest extends EngineFixture {
             write(
                     other,
                     batch ->
-                            assertThat(batch.putVersioned(Bytes.utf8("b"), Bytes.EMPTY))
+                            assertThat(
+                                            batch.putVersioned(
+                                                    Bytes.utf8("b"),
+                                                    Bytes.EMPTY,
+                                                    ExpiryChange.KEEP))
                                     .isEqualTo(101));
         }
     }

@@ -1,0 +1,27 @@
+package io.flaredb.kv.apply;
+
+import io.flaredb.storage.cas.ExpiryUpdate;
+import java.util.List;
+
+/**
+ * Receives the timestamps and the changes to the expiry index that a {@link KvStateMachine}
+ * applies, in log order, on every replica.
+ *
+ * <p>The methods are called on the apply thread, after a batch is visible to readers and before its
+ * results are returned. They must not block. Data that arrives in a snapshot is not reported.
+ */
+public interface ExpiryObserver {
+    /**
+     * Reports that the batch contained a timestamp. Called before {@link #onExpiryUpdates}.
+     *
+     * @param regionTimeMillis the region time after the batch
+     */
+    default void onRegionTime(long regionTimeMillis) {}
+
+    /**
+     * Reports the changes of one batch, in order.
+     *
+     * @param updates never empty. The observer may keep the list
+     */
+    default void onExpiryUpdates(List<ExpiryUpdate> updates) {}
+}

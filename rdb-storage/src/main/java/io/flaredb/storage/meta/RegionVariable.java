@@ -1,0 +1,35 @@
+package io.flaredb.storage.meta;
+
+/**
+ * A replicated number that belongs to a whole region. It starts at 0, never decreases and is
+ * unsigned.
+ *
+ * <p>Storage, snapshots and checksums cover every variable that is not 0. A new variable needs only
+ * a constant here and a {@link StateKey.Kind}. It must stay 0 until every node supports it.
+ */
+public enum RegionVariable {
+    /**
+     * The highest timestamp in an applied log entry, in milliseconds. It is unrelated to wall
+     * clocks.
+     */
+    REGION_TIME(StateKey.Kind.REGION_TIME),
+    /** The sequence number of the last lease that the region granted. */
+    LEASE_SEQUENCE(StateKey.Kind.LEASE_SEQUENCE),
+    /** 1 if the replicas retain the region's changes for watchers. */
+    WATCHED(StateKey.Kind.WATCHED);
+
+    private final StateKey.Kind kind;
+
+    RegionVariable(StateKey.Kind kind) {
+        this.kind = kind;
+    }
+
+    StateKey.Kind kind() {
+        return kind;
+    }
+
+    /** Returns the number that identifies the variable in storage, snapshots and checksums. */
+    public int code() {
+        return kind.code();
+    }
+}
