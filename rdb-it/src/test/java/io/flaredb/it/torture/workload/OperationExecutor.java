@@ -118,14 +118,13 @@ final class OperationExecutor {
     /** Every write stays within one region, so a partial result is an error. */
     private static Result<WriteOutcome> fromResolvedWrite(WriteOutcome outcome) {
         return switch (outcome) {
-            case WriteOutcome.LeaseGranted granted ->
-                    throw new IllegalStateException("unexpected outcome " + granted);
             case WriteOutcome.Written _ -> new Result.Completed<>(outcome);
             case WriteOutcome.NotApplied _ -> new Result.NoEffect<>();
             case WriteOutcome.PartiallyWritten _,
                     WriteOutcome.PartiallyDeleted _,
                     WriteOutcome.Swap _,
                     WriteOutcome.Batch _,
+                    WriteOutcome.LeaseGranted _,
                     WriteOutcome.Increment _ ->
                     throw new IllegalStateException(
                             "a write without a result resolved to " + outcome);
