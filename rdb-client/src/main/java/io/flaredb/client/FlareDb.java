@@ -4,6 +4,7 @@ import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.auth.Auth;
 import io.flaredb.client.factory.DefaultFlareDb;
 import io.flaredb.client.factory.EmbeddedLoader;
+import io.flaredb.client.lease.Leases;
 import io.flaredb.client.tso.Tso;
 import io.flaredb.client.watch.Watches;
 import java.nio.file.Path;
@@ -75,6 +76,9 @@ public interface FlareDb extends AutoCloseable {
     /** Returns the interface for watching the changes of CAS keys. */
     Watches watches();
 
+    /** Returns the interface for leases, which delete their CAS keys when they end. */
+    Leases leases();
+
     /** Returns the timestamp oracle. */
     Tso tso();
 
@@ -87,6 +91,9 @@ public interface FlareDb extends AutoCloseable {
     /**
      * Closes all connections, or closes the embedded store after its accepted writes have
      * completed. Idempotent.
+     *
+     * <p>Open leases are reported as lost and expire after their TTL. Close them first to delete
+     * their keys immediately.
      *
      * <p>Wait for asynchronous writes before closing. In-flight requests to a cluster fail: writes
      * that may have been sent with {@link OutcomeUnknownException}, and all other requests with

@@ -9,16 +9,21 @@ import io.flaredb.client.auth.Auth;
 import io.flaredb.client.blocking.BlockingAuthClient;
 import io.flaredb.client.blocking.BlockingCasClient;
 import io.flaredb.client.blocking.BlockingClusterClient;
+import io.flaredb.client.blocking.BlockingLeaseClient;
 import io.flaredb.client.blocking.BlockingRawClient;
 import io.flaredb.client.blocking.BlockingTsoClient;
 import io.flaredb.client.blocking.BlockingWatchClient;
 import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.keepalive.LeaseRenewer;
+import io.flaredb.client.lease.Leases;
 import io.flaredb.client.operation.AsyncAuthClient;
 import io.flaredb.client.operation.AsyncCasClient;
 import io.flaredb.client.operation.AsyncClusterClient;
+import io.flaredb.client.operation.AsyncLeaseClient;
 import io.flaredb.client.operation.AsyncRawClient;
 import io.flaredb.client.operation.AsyncTsoClient;
 import io.flaredb.client.operation.AsyncWatchClient;
+import io.flaredb.client.operation.KeepAliveSender;
 import io.flaredb.client.operation.OperationRunner;
 import io.flaredb.client.operation.PerKeyUpdateQueue;
 import io.flaredb.client.remote.RemoteBackend;
@@ -42,6 +47,8 @@ public final class DefaultFlareDb implements FlareDb {
     private final CasKv cas;
     private final WatchManager watchManager;
     private final Watches watches;
+    private final LeaseRenewer renewer;
+    private final Leases leases;
     private final Tso tso;
     private final Cluster cluster;
     private final Auth auth;
@@ -113,6 +120,18 @@ public final class DefaultFlareDb implements FlareDb {
                 new BlockingWatchClient(
                         new AsyncWatchClient(watchManager, direct),
                         new AsyncWatchClient(watchManager, dispatching));
+        this.renewer =
+                new LeaseRenewer(
+                        new KeepAliveSender(kv, options),
+                        timer::after,
+                        System::nanoTime,
+                        executor,
+                        options.metrics());
+        this.leases =
+                new BlockingLeaseClient(
+                        new AsyncLeaseClient(kv, direct, renewer),
+                        new AsyncLeaseClient(kv, dispatching, renewer),
+                        executor);
         this.tso =
                 new BlockingTsoClient(
                         new AsyncTsoClient(backend, direct),
@@ -143,6 +162,11 @@ public final class DefaultFlareDb implements FlareDb {
     }
 
     @Override
+    public Leases leases() {
+        return leases;
+    }
+
+    @Override
     public Tso tso() {
         return tso;
     }
@@ -161,6 +185,7 @@ public final class DefaultFlareDb implements FlareDb {
     public void close() {
         lifecycle.close();
         watchManager.close();
+        renewer.close();
         retry.close();
         backend.close();
         timer.close();

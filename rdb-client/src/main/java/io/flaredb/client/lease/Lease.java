@@ -30,7 +30,10 @@ public interface Lease extends AutoCloseable {
      */
     void onLost(Runnable callback);
 
-    /** Stops renewing the lease without revoking it, so that it expires. Idempotent. */
+    /**
+     * Stops renewing the lease without revoking it, so that it expires unless another client renews
+     * it. A later {@link #close} does nothing. Idempotent.
+     */
     void abandon();
 
     /** Starts {@link #close} without blocking. The future never fails. */

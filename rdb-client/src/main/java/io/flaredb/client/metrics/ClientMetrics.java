@@ -25,6 +25,9 @@ public interface ClientMetrics {
     /** A request to a store or to the placement driver is being retried or hedged. */
     default void requestRetried() {}
 
+    /** An automatically renewed lease has been lost. */
+    default void leaseLost() {}
+
     /** A watch has been started. {@link #watchEnded} follows at most once. */
     default void watchStarted() {}
 

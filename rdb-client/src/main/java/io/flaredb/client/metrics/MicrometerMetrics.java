@@ -29,6 +29,7 @@ public final class MicrometerMetrics implements ClientMetrics {
     private final Tags tags;
     private final LongAdder inFlight = new LongAdder();
     private final Counter retries;
+    private final Counter lostLeases;
     private final LongAdder watches = new LongAdder();
     private final Counter watchEvents;
     private final Counter watchResyncs;
@@ -45,6 +46,11 @@ public final class MicrometerMetrics implements ClientMetrics {
     public MicrometerMetrics(MeterRegistry registry, Iterable<Tag> tags) {
         this.registry = registry;
         this.tags = Tags.of(tags);
+        this.lostLeases =
+                Counter.builder("flaredb.client.leases.lost")
+                        .description("Automatically renewed leases that were lost")
+                        .tags(tags)
+                        .register(registry);
         this.retries =
                 Counter.builder("flaredb.client.retries")
                         .description("Requests that were retried or hedged")
@@ -83,6 +89,11 @@ public final class MicrometerMetrics implements ClientMetrics {
     @Override
     public void requestRetried() {
         retries.increment();
+    }
+
+    @Override
+    public void leaseLost() {
+        lostLeases.increment();
     }
 
     @Override

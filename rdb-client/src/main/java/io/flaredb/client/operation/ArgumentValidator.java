@@ -35,6 +35,10 @@ final class ArgumentValidator {
         }
     }
 
+    static void checkLeaseTtl(long ttlMs) {
+        rejectIfInvalid(ExpiryLimits.leaseTtlProblem(ttlMs));
+    }
+
     static void checkBatch(int entries, long sizeBytes) {
         rejectIfInvalid(SizeLimits.batchProblem(entries, sizeBytes));
     }

@@ -48,6 +48,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /** Implements the CAS key-value operations for both remote and embedded backends. Thread-safe. */
 public final class AsyncCasClient implements AsyncCasKv {
@@ -88,15 +89,34 @@ public final class AsyncCasClient implements AsyncCasKv {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkValue(value);
                     ArgumentValidator.checkExpiry(expiry);
-                    return writeConditionally(
-                            KvMethod.COMPARE_AND_SWAP,
+                    return ifSupported(
                             key,
-                            (region, id) ->
-                                    swapRequest(region, id, key, expectedVersion, value, expiry)
-                                            .setWantCurrentValue(true)
-                                            .build(),
-                            deadline);
+                            expiry,
+                            deadline,
+                            () ->
+                                    writeConditionally(
+                                            KvMethod.COMPARE_AND_SWAP,
+                                            key,
+                                            (region, id) ->
+                                                    swapRequest(
+                                                                    region,
+                                                                    id,
+                                                                    key,
+                                                                    expectedVersion,
+                                                                    value,
+                                                                    expiry)
+                                                            .setWantCurrentValue(true)
+                                                            .build(),
+                                            deadline));
                 });
+    }
+
+    /** Starts a write, after checking the cluster version if the write changes an expiry. */
+    private <T> CompletableFuture<T> ifSupported(
+            Bytes key, Expiry expiry, Deadline deadline, Supplier<CompletableFuture<T>> write) {
+        return ExpiryMapper.isChange(expiry)
+                ? kv.requireExpirySupport(key, deadline).thenCompose(supported -> write.get())
+                : write.get();
     }
 
     private static CompareAndSwapRequest.Builder swapRequest(
@@ -154,14 +174,21 @@ public final class AsyncCasClient implements AsyncCasKv {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkValue(value);
                     ArgumentValidator.checkExpiry(expiry);
-                    return kv.write(
-                            new KvWrite<>(
-                                    KvMethod.CAS_PUT,
-                                    List.of(key),
-                                    (region, id) -> putRequest(region, id, key, value, expiry),
-                                    KvMessageMapper::toVersion,
-                                    WriteOutcomes::swapped),
-                            deadline);
+                    return ifSupported(
+                            key,
+                            expiry,
+                            deadline,
+                            () ->
+                                    kv.write(
+                                            new KvWrite<>(
+                                                    KvMethod.CAS_PUT,
+                                                    List.of(key),
+                                                    (region, id) ->
+                                                            putRequest(
+                                                                    region, id, key, value, expiry),
+                                                    KvMessageMapper::toVersion,
+                                                    WriteOutcomes::swapped),
+                                            deadline));
                 });
     }
 
@@ -172,15 +199,23 @@ public final class AsyncCasClient implements AsyncCasKv {
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkExpiry(expiry);
-                    return kv.write(
-                            new KvWrite<>(
-                                    KvMethod.CAS_INCREMENT,
-                                    List.of(key),
-                                    (region, id) ->
-                                            incrementRequest(region, id, key, delta, expiry),
-                                    response -> KvMessageMapper.toResult(key, delta, response),
-                                    WriteOutcome.Increment::new),
-                            deadline);
+                    return ifSupported(
+                            key,
+                            expiry,
+                            deadline,
+                            () ->
+                                    kv.write(
+                                            new KvWrite<>(
+                                                    KvMethod.CAS_INCREMENT,
+                                                    List.of(key),
+                                                    (region, id) ->
+                                                            incrementRequest(
+                                                                    region, id, key, delta, expiry),
+                                                    response ->
+                                                            KvMessageMapper.toResult(
+                                                                    key, delta, response),
+                                                    WriteOutcome.Increment::new),
+                                            deadline));
                 });
     }
 
@@ -286,10 +321,27 @@ public final class AsyncCasClient implements AsyncCasKv {
                     List<CasOperation> batch = List.copyOf(operations);
                     ArgumentValidator.checkCasBatch(batch);
                     List<Bytes> keys = batch.stream().map(CasOperation::key).toList();
-                    return new BatchWriter(kv, deadline)
-                            .swapAll(keys, batch.stream().map(KvMessageMapper::toProto).toList())
-                            .thenApply(response -> KvMessageMapper.toResult(keys, response));
+                    Supplier<CompletableFuture<CasBatchResult>> write =
+                            () ->
+                                    new BatchWriter(kv, deadline)
+                                            .swapAll(
+                                                    keys,
+                                                    batch.stream()
+                                                            .map(KvMessageMapper::toProto)
+                                                            .toList())
+                                            .thenApply(response ->
+                                                    KvMessageMapper.toResult(keys, response));
+                    return batch.stream().anyMatch(AsyncCasClient::needsExpirySupport)
+                            ? kv.requireExpirySupport(keys.get(0), deadline)
+                                    .thenCompose(supported -> write.get())
+                            : write.get();
                 });
+    }
+
+    /** The unconditional put in a batch was introduced together with expiry. */
+    private static boolean needsExpirySupport(CasOperation operation) {
+        return operation instanceof CasOperation.Put
+                || ExpiryMapper.isChange(KvMessageMapper.expiryOf(operation));
     }
 
     @Override
@@ -306,7 +358,17 @@ public final class AsyncCasClient implements AsyncCasKv {
                 deadline -> {
                     ArgumentValidator.checkKey(key);
                     ArgumentValidator.checkExpiry(expiry);
-                    return updates.run(new UpdateAccess(expiry), executor, key, change, deadline);
+                    return ifSupported(
+                            key,
+                            expiry,
+                            deadline,
+                            () ->
+                                    updates.run(
+                                            new UpdateAccess(expiry),
+                                            executor,
+                                            key,
+                                            change,
+                                            deadline));
                 });
     }
 

@@ -149,7 +149,7 @@ final class IdempotentWriter {
                         callerId != null
                                 ? null
                                 : new WriteResolver(
-                                        leaderSender, write.keys(), ticket(), state.deadline()));
+                                        leaderSender, write, ticket(), state.deadline()));
             }
             if (ticket != null) {
                 ticket.release();

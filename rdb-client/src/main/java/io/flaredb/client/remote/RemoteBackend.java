@@ -76,7 +76,10 @@ public final class RemoteBackend implements Backend {
         RegionRequestSender regions = new RegionRequestSender(locator, stores, retry);
         this.kv =
                 new RemoteKvSender(
-                        regions, new IdempotentWriter(locator, stores, regions, retry), null);
+                        regions,
+                        new IdempotentWriter(locator, stores, regions, retry),
+                        new ExpiryGate(placement, regions),
+                        null);
         this.watches = new RemoteWatchTransport(channels, locator, stores, retry, timer);
         this.admin = new RegionAdmin(locator, regions, stores, retry);
         this.recovery = new RecoveryClient(placement, retry);
@@ -97,12 +100,13 @@ public final class RemoteBackend implements Backend {
      * unknown outcome itself.
      */
     public KvSender kv(RequestId callerId) {
-        return new RemoteKvSender(kv.reader(), kv.writer(), callerId);
+        return new RemoteKvSender(kv.reader(), kv.writer(), kv.expiryGate(), callerId);
     }
 
     /** Returns a sender whose writes share no session with those of any other sender. */
     public KvSender kvWithOwnSessions() {
-        return new RemoteKvSender(kv.reader(), kv.writer().withOwnSessions(), null);
+        return new RemoteKvSender(
+                kv.reader(), kv.writer().withOwnSessions(), kv.expiryGate(), null);
     }
 
     /** Restricts this backend to one cluster. Call it before the first operation. */

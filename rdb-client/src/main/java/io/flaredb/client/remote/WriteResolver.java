@@ -25,6 +25,7 @@ final class WriteResolver
                 RetryLoop.ResultMapper<ResolveWriteResponse, WriteOutcome> {
     private final RegionRequestSender leaderSender;
     private final List<Bytes> keys;
+    private final boolean leaseWrite;
     private final RequestTicket ticket;
     private final Deadline deadline;
     private final SingleFlight<WriteOutcome> lookups = new SingleFlight<>();
@@ -33,16 +34,17 @@ final class WriteResolver
     /**
      * Creates a resolver.
      *
-     * @param keys see {@link KvWrite#keys}
      * @param deadline the write's deadline; each lookup gets the same timeout again
      */
     WriteResolver(
             RegionRequestSender leaderSender,
-            List<Bytes> keys,
+            KvWrite<?, ?, ?> write,
             RequestTicket ticket,
             Deadline deadline) {
         this.leaderSender = leaderSender;
-        this.keys = keys;
+        this.keys = write.keys();
+        this.leaseWrite =
+                write.method() == KvMethod.LEASE_GRANT || write.method() == KvMethod.LEASE_REVOKE;
         this.ticket = ticket;
         this.deadline = deadline;
     }
@@ -71,7 +73,8 @@ final class WriteResolver
         var request =
                 ResolveWriteRequest.newBuilder()
                         .setContext(region.context())
-                        .setRequestId(ticket.id());
+                        .setRequestId(ticket.id())
+                        .setLease(leaseWrite);
         Bytes key = keys.get(0);
         if (SizeLimits.keyProblem(key.size())
                 == null) { // a range may start at an invalid key, such as the empty one

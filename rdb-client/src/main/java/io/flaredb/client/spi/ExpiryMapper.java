@@ -5,8 +5,10 @@ import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.LeaseEndedException;
+import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.proto.kv.ExpiryChange;
+import io.flaredb.proto.kv.LeaseGrantResponse;
 import io.flaredb.proto.kv.NoExpiry;
 import java.time.Duration;
 import java.util.Optional;
@@ -61,6 +63,13 @@ public final class ExpiryMapper {
 
     public static LeaseId toLeaseId(ByteString id) {
         return new LeaseId(Bytes.wrap(id.toByteArray()));
+    }
+
+    /** Converts the result of a grant that was resolved or has arrived after the deadline. */
+    public static WriteOutcome toOutcome(LeaseGrantResponse response) {
+        return response.hasLeaseId()
+                ? new WriteOutcome.LeaseGranted(toLeaseId(response.getLeaseId()))
+                : new WriteOutcome.NotApplied();
     }
 
     /** Returns the failure of a request for an ended lease. */

@@ -212,11 +212,7 @@ public final class KvMessageMapper {
                             : new WriteOutcome.Swap(toResult(response.getSwap()));
             case BATCH -> toOutcome(keys, response.getBatch());
             case INCREMENT -> toOutcome(response.getIncrement());
-            case LEASE_GRANT ->
-                    response.getLeaseGrant().hasLeaseId()
-                            ? new WriteOutcome.LeaseGranted(
-                                    ExpiryMapper.toLeaseId(response.getLeaseGrant().getLeaseId()))
-                            : new WriteOutcome.NotApplied();
+            case LEASE_GRANT -> ExpiryMapper.toOutcome(response.getLeaseGrant());
             case OUTCOME_NOT_SET -> throw missingResult();
         };
     }

@@ -234,7 +234,9 @@ final class PlacementDriverService extends PlacementDriverGrpc.PlacementDriverIm
                 driver -> {
                     driver.requireCluster(request.getClusterId());
                     GetRegionResponse.Builder response =
-                            GetRegionResponse.newBuilder().setClusterId(driver.clusterId());
+                            GetRegionResponse.newBuilder()
+                                    .setClusterId(driver.clusterId())
+                                    .setClusterVersion(driver.clusterVersion());
                     driver.route(bound("key", request.getKey())).ifPresent(response::setRoute);
                     return response.build();
                 });

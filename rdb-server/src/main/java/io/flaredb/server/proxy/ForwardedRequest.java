@@ -13,6 +13,7 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.operation.BatchWriter;
+import io.flaredb.client.operation.LeaseRequests;
 import io.flaredb.client.operation.Page;
 import io.flaredb.client.operation.RangeDeleter;
 import io.flaredb.client.operation.ScanPager;
@@ -33,6 +34,12 @@ import io.flaredb.proto.kv.DeleteRangeRequest;
 import io.flaredb.proto.kv.DeleteRangeResponse;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseGetRequest;
+import io.flaredb.proto.kv.LeaseGrantRequest;
+import io.flaredb.proto.kv.LeaseKeepAliveRequest;
+import io.flaredb.proto.kv.LeaseKeysRequest;
+import io.flaredb.proto.kv.LeaseReleaseRequest;
+import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.RawBatchGetRequest;
 import io.flaredb.proto.kv.RawBatchGetResponse;
 import io.flaredb.proto.kv.RawBatchPutRequest;
@@ -94,6 +101,12 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageAllowance allowance)
                                             deadline)
                                     .delete(range(delete.getStartKey(), delete.getEndKey()))
                                     .thenApply(_ -> DeleteRangeResponse.getDefaultInstance());
+                    case LeaseGrantRequest grant -> leases().grant(grant);
+                    case LeaseKeepAliveRequest keepAlive -> leases().keepAlive(keepAlive);
+                    case LeaseRevokeRequest revoke -> leases().revoke(revoke);
+                    case LeaseGetRequest get -> leases().get(get);
+                    case LeaseKeysRequest keys -> leases().keys(keys);
+                    case LeaseReleaseRequest release -> leases().release(release);
                     case ResolveWriteRequest resolve -> resolve(resolve);
                     default ->
                             method.kind() == KvMethod.Kind.WRITE
@@ -101,6 +114,10 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageAllowance allowance)
                                     : readKey(method, request);
                 };
         return (CompletableFuture<R>) response;
+    }
+
+    private ForwardedLeaseRequest leases() {
+        return new ForwardedLeaseRequest(new LeaseRequests(kv, deadline), allowance);
     }
 
     private <Q, R> CompletableFuture<R> readKey(KvMethod<Q, R> method, Q request) {

@@ -247,6 +247,10 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
             // An attempt may have fenced the write.
             case UnavailableException e when method.kind() == KvMethod.Kind.RESOLVE ->
                     outcomeUnknown(e);
+            // An attempt may have had an effect, but a retry is safe.
+            case UnavailableException e when method.kind() == KvMethod.Kind.REPEATABLE ->
+                    new RequestFailure(
+                            Code.UNAVAILABLE, closed ? SHUTTING_DOWN : e.getMessage(), e);
             case UnavailableException e ->
                     noEffect(Code.UNAVAILABLE, closed ? SHUTTING_DOWN : e.getMessage(), e);
             case SessionExpiredException e ->

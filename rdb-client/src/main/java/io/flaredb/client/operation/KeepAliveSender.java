@@ -1,0 +1,72 @@
+package io.flaredb.client.operation;
+
+import com.google.common.collect.Lists;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.keepalive.LeaseTransport;
+import io.flaredb.client.lease.LeaseId;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.spi.KvSender;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+
+/** Sends the requests of automatically renewed leases, with one renewal per region. Thread-safe. */
+public final class KeepAliveSender implements LeaseTransport {
+    private final KvSender kv;
+    private final Duration maxTimeout;
+    private final OperationRunner runner;
+
+    public KeepAliveSender(KvSender kv, FlareDbOptions options) {
+        this.kv = kv;
+        this.maxTimeout = options.timeout();
+        // Separate permits, so that an application at its in-flight limit does not lose its leases.
+        this.runner =
+                OperationRunner.direct(
+                        options, new OperationRunner.Lifecycle(FlareDbOptions.defaults()));
+    }
+
+    @Override
+    public void renew(List<LeaseId> ids, Duration timeout, RenewalListener listener) {
+        Deadline deadline =
+                Deadline.after(timeout.compareTo(maxTimeout) < 0 ? timeout : maxTimeout);
+        RegionSplitter.group(kv, ids, LeaseId::bytes, deadline)
+                .whenComplete((groups, error) -> {
+                    if (error != null) {
+                        ids.forEach(listener::onFailure);
+                        return;
+                    }
+                    for (List<LeaseId> group : groups) {
+                        Lists.partition(group, SizeLimits.MAX_BATCH_ENTRIES)
+                                .forEach(batch -> renewBatch(batch, deadline, listener));
+                    }
+                });
+    }
+
+    private void renewBatch(List<LeaseId> ids, Deadline deadline, RenewalListener listener) {
+        runner.start(
+                        "lease_keep_alive",
+                        unused ->
+                                new LeaseRequests(kv, deadline)
+                                        .keepAlive(ids.stream().map(LeaseId::bytes).toList()))
+                .whenComplete((ttls, error) -> {
+                    for (int i = 0; i < ids.size(); i++) {
+                        if (error == null) {
+                            listener.onResponse(ids.get(i), ttls.get(i) != 0);
+                        } else {
+                            listener.onFailure(ids.get(i));
+                        }
+                    }
+                });
+    }
+
+    @Override
+    public CompletableFuture<Void> revoke(LeaseId id) {
+        return runner.start(
+                "lease_revoke",
+                deadline ->
+                        new LeaseRequests(kv, deadline)
+                                .revoke(id.bytes())
+                                .thenAccept(response -> {}));
+    }
+}
