@@ -56,7 +56,8 @@ public final class KvHandler {
             ServerEnvironment environment,
             ClusterVersion clusterVersion,
             Consumer<Throwable> onCorruption) {
-        this.operations = new KvOperations(engine, readPool.limits().maxResponseBytes());
+        this.operations =
+                new KvOperations(engine, clusterVersion, readPool.limits().maxResponseBytes());
         this.reads = new ReadHandler(router, readPool, readConsistency, onCorruption);
         this.reservations =
                 new ReservationHandler(

@@ -1,15 +1,14 @@
 package io.flaredb.server.request;
 
 import io.flaredb.bytes.Bytes;
-import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.KeyReservations;
+import io.flaredb.server.region.RegionPeer;
 import java.util.function.Function;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -28,13 +27,13 @@ sealed interface KvOperation<R> {
      * @param retainedBytes the memory that the operation holds while it is queued
      * @param fromMemory tries the read without blocking and returns null on a miss. Null if the
      *     operation always needs a read thread.
-     * @param read performs the read, given the region's key range. It may block.
+     * @param read performs the read, given the region's replica. It may block.
      */
     record Read<R>(
             KeyScope scope,
             int retainedBytes,
-            @Nullable Supplier<@Nullable R> fromMemory,
-            Function<KeyRange, R> read)
+            @Nullable Function<RegionPeer, @Nullable R> fromMemory,
+            Function<RegionPeer, R> read)
             implements KvOperation<R> {
         @Override
         public KeyAccess permission() {

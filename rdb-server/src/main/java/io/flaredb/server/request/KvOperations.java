@@ -38,6 +38,8 @@ import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.rpc.version.ClusterFeature;
+import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.request.KvOperation.Read;
 import io.flaredb.server.request.KvOperation.Resolve;
 import io.flaredb.server.request.KvOperation.Write;
@@ -45,8 +47,10 @@ import io.flaredb.storage.CountPage;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
+import io.grpc.Status;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -66,6 +70,7 @@ final class KvOperations {
 
     private final Map<KvMethod<?, ?>, Function<?, ?>> entries = new HashMap<>();
     private final StorageEngine engine;
+    private final ClusterVersion clusterVersion;
     private final int maxResponseBytes;
 
     /**
@@ -74,7 +79,8 @@ final class KvOperations {
      * @param maxResponseBytes the size of keys and values at which a scan or batch get ends its
      *     page
      */
-    KvOperations(StorageEngine engine, int maxResponseBytes) {
+    KvOperations(StorageEngine engine, ClusterVersion clusterVersion, int maxResponseBytes) {
+        this.clusterVersion = clusterVersion;
         this.engine = engine;
         this.maxResponseBytes = maxResponseBytes;
         register(KvMethod.RAW_PUT, KvOperations::rawPut);
@@ -89,14 +95,14 @@ final class KvOperations {
         register(
                 KvMethod.RAW_COUNT,
                 request -> count(request, range -> engine.count(range, COUNT_PAGE_KEYS)));
-        register(KvMethod.COMPARE_AND_SWAP, KvOperations::compareAndSwap);
+        register(KvMethod.COMPARE_AND_SWAP, this::compareAndSwap);
         register(KvMethod.COMPARE_AND_DELETE, KvOperations::compareAndDelete);
-        register(KvMethod.CAS_PUT, KvOperations::casPut);
-        register(KvMethod.CAS_INCREMENT, KvOperations::casIncrement);
+        register(KvMethod.CAS_PUT, this::casPut);
+        register(KvMethod.CAS_INCREMENT, this::casIncrement);
         register(KvMethod.CAS_GET, this::casGet);
         register(KvMethod.CAS_SCAN, this::casScan);
         register(KvMethod.CAS_BATCH_GET, this::casBatchGet);
-        register(KvMethod.CAS_BATCH, KvOperations::casBatch);
+        register(KvMethod.CAS_BATCH, this::casBatch);
         register(
                 KvMethod.CAS_DELETE_RANGE,
                 request -> deleteRange(request, Command.CasDeleteRange::new));
@@ -124,6 +130,22 @@ final class KvOperations {
         return entry.apply(request);
     }
 
+    /** Rejects a request that would log a command that some replica may be unable to decode. */
+    private void require(ClusterFeature feature) {
+        int version = clusterVersion.get();
+        if (!feature.isEnabledAt(version)) {
+            throw new RequestDeniedException(
+                    Status.FAILED_PRECONDITION.withDescription(feature.disabledMessage(version)));
+        }
+    }
+
+    private ExpiryChange expiry(boolean present, io.flaredb.proto.kv.ExpiryChange expiry) {
+        if (present) {
+            require(ClusterFeature.EXPIRY_AND_WATCH);
+        }
+        return KvRequestValidator.expiry(present, expiry);
+    }
+
     private static KvOperation<RawPutResponse> rawPut(RawPutRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Write<>(
@@ -139,7 +161,7 @@ final class KvOperations {
         return new Read<>(
                 KeyScope.of(key),
                 key.size(),
-                () -> {
+                _ -> {
                     Bytes value = engine.getFromMemory(key);
                     return value == null ? null : ResponseMapper.rawGet(value);
                 },
@@ -170,7 +192,7 @@ final class KvOperations {
                         ResponseMapper.rawScan(
                                 engine.scan(
                                         new RangeScan(
-                                                range.intersect(region),
+                                                range.intersect(region.range()),
                                                 limit,
                                                 maxResponseBytes,
                                                 reverse,
@@ -197,15 +219,18 @@ final class KvOperations {
                         ResponseMapper.written(result, RawBatchPutResponse.getDefaultInstance()));
     }
 
-    private static KvOperation<CompareAndSwapResponse> compareAndSwap(
-            CompareAndSwapRequest request) {
+    private KvOperation<CompareAndSwapResponse> compareAndSwap(CompareAndSwapRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
         Bytes value = KvRequestValidator.value(request.getValue());
         boolean wantValue = request.getWantCurrentValue();
         return new Write<>(
                 KeyAccess.READ_WRITE,
                 KeyScope.of(key),
-                new Command.CompareAndSwap(key, request.getExpectedVersion(), value),
+                new Command.CompareAndSwap(
+                        key,
+                        request.getExpectedVersion(),
+                        value,
+                        expiry(request.hasExpiry(), request.getExpiry())),
                 request.getRequestId(),
                 request.getUpdateId(),
                 (result, context) ->
@@ -227,22 +252,26 @@ final class KvOperations {
                                 result, wantValue, context.hasResponseCapacity()));
     }
 
-    private static KvOperation<CasPutResponse> casPut(CasPutRequest request) {
+    private KvOperation<CasPutResponse> casPut(CasPutRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Write<>(
                 KeyAccess.WRITE,
                 KeyScope.of(key),
-                new Command.CasPut(key, KvRequestValidator.value(request.getValue())),
+                new Command.CasPut(
+                        key,
+                        KvRequestValidator.value(request.getValue()),
+                        expiry(request.hasExpiry(), request.getExpiry())),
                 request.getRequestId(),
                 (result, _) -> ResponseMapper.casPut(result));
     }
 
-    private static KvOperation<CasIncrementResponse> casIncrement(CasIncrementRequest request) {
+    private KvOperation<CasIncrementResponse> casIncrement(CasIncrementRequest request) {
         Bytes key = KvRequestValidator.key(request.getKey());
         return new Write<>(
                 KeyAccess.READ_WRITE,
                 KeyScope.of(key),
-                new Command.CasIncrement(key, request.getDelta()),
+                new Command.CasIncrement(
+                        key, request.getDelta(), expiry(request.hasExpiry(), request.getExpiry())),
                 request.getRequestId(),
                 (result, _) -> ResponseMapper.casIncrement(result));
     }
@@ -253,11 +282,13 @@ final class KvOperations {
                 new Read<>(
                         KeyScope.of(key),
                         key.size(),
-                        () -> {
+                        region -> {
                             CasValue value = engine.getVersionedFromMemory(key);
-                            return value == null ? null : ResponseMapper.casGet(value);
+                            return value == null
+                                    ? null
+                                    : ResponseMapper.casGet(value, region.clock());
                         },
-                        _ -> ResponseMapper.casGet(engine.getVersioned(key)));
+                        region -> ResponseMapper.casGet(engine.getVersioned(key), region.clock()));
         if (!request.hasReservation()) {
             return read;
         }
@@ -281,11 +312,12 @@ final class KvOperations {
                         ResponseMapper.casScan(
                                 engine.scanVersioned(
                                         new RangeScan(
-                                                range.intersect(region),
+                                                range.intersect(region.range()),
                                                 limit,
                                                 maxResponseBytes,
                                                 reverse,
-                                                keysOnly))));
+                                                keysOnly)),
+                                region.clock()));
     }
 
     private KvOperation<CasBatchGetResponse> casBatchGet(CasBatchGetRequest request) {
@@ -294,11 +326,17 @@ final class KvOperations {
                 new KeyScope.Keys(keys),
                 request.getSerializedSize() + KEY_OVERHEAD_BYTES * keys.size(),
                 null,
-                _ -> ResponseMapper.casBatchGet(engine.getAllVersioned(keys, maxResponseBytes)));
+                region ->
+                        ResponseMapper.casBatchGet(
+                                engine.getAllVersioned(keys, maxResponseBytes), region.clock()));
     }
 
-    private static KvOperation<CasBatchResponse> casBatch(CasBatchRequest request) {
+    private KvOperation<CasBatchResponse> casBatch(CasBatchRequest request) {
         List<CasStep> operations = KvRequestValidator.casOperations(request.getOperationsList());
+        if (request.getOperationsList().stream()
+                .anyMatch(operation -> operation.hasExpiry() || operation.hasPut())) {
+            require(ClusterFeature.EXPIRY_AND_WATCH);
+        }
         return new Write<>(
                 KeyAccess.READ_WRITE,
                 new KeyScope.Keys(operations.stream().map(CasStep::key).toList()),
@@ -326,7 +364,7 @@ final class KvOperations {
                 new KeyScope.ScanRange(range, false),
                 request.getSerializedSize(),
                 null,
-                region -> ResponseMapper.count(counter.apply(range.intersect(region))));
+                region -> ResponseMapper.count(counter.apply(range.intersect(region.range()))));
     }
 
     private static KvOperation<ResolveWriteResponse> resolveWrite(ResolveWriteRequest request) {

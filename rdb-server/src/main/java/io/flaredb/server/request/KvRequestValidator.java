@@ -2,6 +2,7 @@ package io.flaredb.server.request;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.kv.command.ClientRequestId;
@@ -14,6 +15,7 @@ import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -67,7 +69,10 @@ final class KvRequestValidator {
     static List<CasStep> casOperations(List<CasOperation> operations) {
         long sizeBytes = 0;
         for (var operation : operations) {
-            sizeBytes += (long) operation.getKey().size() + operation.getSwap().size();
+            sizeBytes +=
+                    (long) operation.getKey().size()
+                            + operation.getSwap().size()
+                            + operation.getPut().size();
         }
         rejectIfPresent(SizeLimits.casBatchProblem(operations.size(), sizeBytes));
         List<CasStep> validated = new ArrayList<>(operations.size());
@@ -78,21 +83,49 @@ final class KvRequestValidator {
                 throw new IllegalArgumentException("key " + key + " is in the batch twice");
             }
             long expected = operation.getExpectedVersion();
+            ExpiryChange expiry = expiry(operation.hasExpiry(), operation.getExpiry());
+            if (operation.hasExpiry() && (operation.hasDelete() || operation.hasCheck())) {
+                throw new IllegalArgumentException(
+                        "the delete or check of key %s has an expiry; set it only on a swap or put"
+                                .formatted(key));
+            }
+            if (operation.hasPut() && expected != 0) {
+                throw new IllegalArgumentException(
+                        "the put of key %s expects version %s; use a swap to compare versions"
+                                .formatted(key, Long.toUnsignedString(expected)));
+            }
             validated.add(
                     switch (operation.getChangeCase()) {
-                        case SWAP -> new CasStep.Swap(key, expected, value(operation.getSwap()));
+                        case SWAP ->
+                                new CasStep.Swap(key, expected, value(operation.getSwap()), expiry);
                         case DELETE -> new CasStep.Delete(key, expected);
                         case CHECK -> new CasStep.Check(key, expected);
-                        case PUT ->
-                                throw new IllegalArgumentException(
-                                        "this store does not support a put in a batch");
+                        case PUT -> new CasStep.Put(key, value(operation.getPut()), expiry);
                         case CHANGE_NOT_SET ->
                                 throw new IllegalArgumentException(
-                                        "the operation on key %s has no change; set swap, delete or check"
+                                        "the operation on key %s has no change; set swap, put, delete or check"
                                                 .formatted(key));
                     });
         }
         return validated;
+    }
+
+    /** Converts the optional expiry field of a write. An absent field keeps the key's expiry. */
+    static ExpiryChange expiry(boolean present, io.flaredb.proto.kv.ExpiryChange expiry) {
+        if (!present) {
+            return ExpiryChange.KEEP;
+        }
+        return switch (expiry.getKindCase()) {
+            case TTL_MS -> {
+                rejectIfPresent(ExpiryLimits.keyTtlProblem(expiry.getTtlMs()));
+                yield new ExpiryChange.After(expiry.getTtlMs());
+            }
+            case LEASE_ID -> new ExpiryChange.Attach(Bytes.wrap(expiry.getLeaseId().toByteArray()));
+            case NONE -> ExpiryChange.CLEAR;
+            case KIND_NOT_SET ->
+                    throw new IllegalArgumentException(
+                            "the expiry is empty; set ttl_ms, lease_id or none, or omit it");
+        };
     }
 
     static KeyReservations.Request reservation(Reservation reservation, RegionContext context) {

@@ -12,6 +12,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -66,12 +67,12 @@ final class ReadHandler {
         }
         Supplier<R> fromStorage = () -> readIntact(region, snapshotInstalls, read);
         if (readIndex.state() == Future.State.SUCCESS) {
-            dispatch(fromStorage, read, request, mayBlock);
+            dispatch(region, fromStorage, read, request, mayBlock);
             return;
         }
         readIndex.whenComplete((_, failure) -> {
             if (failure == null) {
-                dispatch(fromStorage, read, request, false); // this may be a Raft thread
+                dispatch(region, fromStorage, read, request, false); // this may be a Raft thread
             } else {
                 request.fail(failure);
             }
@@ -91,8 +92,12 @@ final class ReadHandler {
     }
 
     private <R> void dispatch(
-            Supplier<R> fromStorage, Read<R> read, InFlightRequest<R> request, boolean mayBlock) {
-        Supplier<@Nullable R> fromMemory = read.fromMemory();
+            RegionPeer region,
+            Supplier<R> fromStorage,
+            Read<R> read,
+            InFlightRequest<R> request,
+            boolean mayBlock) {
+        Function<RegionPeer, @Nullable R> fromMemory = read.fromMemory();
         Executor eventLoop = request.context().memoryReadExecutor();
         if (fromMemory == null || eventLoop == null) {
             schedule(fromStorage, read, request, mayBlock);
@@ -101,7 +106,8 @@ final class ReadHandler {
         eventLoop.execute(() -> {
             R response;
             try {
-                response = request.context().hasResponseCapacity() ? fromMemory.get() : null;
+                response =
+                        request.context().hasResponseCapacity() ? fromMemory.apply(region) : null;
             } catch (RuntimeException | Error e) {
                 fail(request, e);
                 return;
@@ -166,7 +172,7 @@ final class ReadHandler {
      * snapshot in the meantime. That can happen while the read is queued.
      */
     private static <R> R readIntact(RegionPeer region, long snapshotInstalls, Read<R> read) {
-        R response = read.read().apply(region.range());
+        R response = read.read().apply(region);
         region.checkDataUnchanged(snapshotInstalls);
         return response;
     }

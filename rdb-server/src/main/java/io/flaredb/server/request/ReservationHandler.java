@@ -140,10 +140,8 @@ final class ReservationHandler {
 
     private static List<Bytes> writtenCasKeys(Command command) {
         return switch (command) {
-            case Command.CompareAndSwap swap -> List.of(swap.key());
+            case Command.CasWrite write -> List.of(write.key());
             case Command.CompareAndDelete delete -> List.of(delete.key());
-            case Command.CasPut put -> List.of(put.key());
-            case Command.CasIncrement increment -> List.of(increment.key());
             case Command.CasBatch batch ->
                     batch.steps().stream()
                             .filter(step -> !(step instanceof CasStep.Check))

@@ -28,12 +28,14 @@ import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.Swapped;
 import io.flaredb.proto.kv.VersionedEntry;
+import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.BatchPage;
 import io.flaredb.storage.CountPage;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.KeyExpiry;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -70,26 +72,32 @@ final class ResponseMapper {
         return response.build();
     }
 
-    static CasGetResponse casGet(@Nullable CasValue value) {
+    static CasGetResponse casGet(@Nullable CasValue value, RegionClock clock) {
         var response = CasGetResponse.newBuilder();
         if (value != null) {
             response.setVersion(value.version()).setValue(wrap(value.value()));
+            switch (value.expiry()) {
+                case null -> {}
+                case KeyExpiry.Deadline deadline ->
+                        response.setTtlMs(deadline.remainingMillis(clock.nowMillis()));
+                case KeyExpiry.Attached(Bytes leaseId) -> response.setLeaseId(wrap(leaseId));
+            }
         }
         return response.build();
     }
 
-    static CasScanResponse casScan(ScanPage<CasEntry> page) {
+    static CasScanResponse casScan(ScanPage<CasEntry> page, RegionClock clock) {
         var response = CasScanResponse.newBuilder();
-        page.entries().forEach(entry -> response.addEntries(entry(entry)));
+        page.entries().forEach(entry -> response.addEntries(entry(entry, clock)));
         if (page.resumeKey() != null) {
             response.setResumeKey(wrap(page.resumeKey()));
         }
         return response.build();
     }
 
-    static CasBatchGetResponse casBatchGet(BatchPage<CasEntry> page) {
+    static CasBatchGetResponse casBatchGet(BatchPage<CasEntry> page, RegionClock clock) {
         var response = CasBatchGetResponse.newBuilder().setKeysDone(page.keysDone());
-        page.entries().forEach(entry -> response.addEntries(entry(entry)));
+        page.entries().forEach(entry -> response.addEntries(entry(entry, clock)));
         return response.build();
     }
 
@@ -235,12 +243,19 @@ final class ResponseMapper {
                 .build();
     }
 
-    private static VersionedEntry entry(CasEntry entry) {
-        return VersionedEntry.newBuilder()
-                .setKey(wrap(entry.key()))
-                .setVersion(entry.version())
-                .setValue(wrap(entry.value()))
-                .build();
+    private static VersionedEntry entry(CasEntry entry, RegionClock clock) {
+        var message =
+                VersionedEntry.newBuilder()
+                        .setKey(wrap(entry.key()))
+                        .setVersion(entry.version())
+                        .setValue(wrap(entry.value()));
+        switch (entry.expiry()) {
+            case null -> {}
+            case KeyExpiry.Deadline deadline ->
+                    message.setTtlMs(deadline.remainingMillis(clock.nowMillis()));
+            case KeyExpiry.Attached(Bytes leaseId) -> message.setLeaseId(wrap(leaseId));
+        }
+        return message.build();
     }
 
     /** Avoids a copy, which is safe because {@link Bytes} is immutable. */

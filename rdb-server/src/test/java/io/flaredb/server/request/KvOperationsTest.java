@@ -6,20 +6,26 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.SizeLimits;
 import io.flaredb.proto.kv.CasBatchGetRequest;
 import io.flaredb.proto.kv.CasBatchGetResponse;
+import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.CasGetResponse;
 import io.flaredb.proto.kv.CasIncrementRequest;
 import io.flaredb.proto.kv.CasIncrementResponse;
+import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.CasScanRequest;
 import io.flaredb.proto.kv.CompareAndSwapRequest;
 import io.flaredb.proto.kv.CountRequest;
 import io.flaredb.proto.kv.CountResponse;
 import io.flaredb.proto.kv.DeleteRangeRequest;
+import io.flaredb.proto.kv.ExpiryChange;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.NoExpiry;
 import io.flaredb.proto.kv.RawBatchPutRequest;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RawScanRequest;
@@ -31,6 +37,7 @@ import io.flaredb.proto.kv.Reservation;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.VersionedEntry;
+import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.server.DirectCalls;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;
@@ -40,6 +47,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -53,6 +61,9 @@ import org.junit.jupiter.params.provider.CsvSource;
 @Timeout(120)
 class KvOperationsTest {
     private static final int MAX_RESPONSE_BYTES = 10_000;
+    private static final long HOUR_MS = 3_600_000;
+    private static final ExpiryChange NO_EXPIRY =
+            ExpiryChange.newBuilder().setNone(NoExpiry.getDefaultInstance()).build();
     private static final String OVERSIZED = "c".repeat(SizeLimits.MAX_BOUND_BYTES + 1);
 
     @TempDir Path dataDir;
@@ -363,6 +374,148 @@ class KvOperationsTest {
         assertInvalid(
                 () -> casBatchGet(Collections.nCopies(10_001, "b").toArray(String[]::new)),
                 "10001");
+    }
+
+    @Test
+    void rejectsExpiryAndBatchPutBelowClusterVersion3() {
+        ByteString key = copyFromUtf8("c");
+        List<ThrowingCallable> writes =
+                List.of(
+                        () ->
+                                call(
+                                        KvMethod.CAS_PUT,
+                                        casPutRequest("c", "v").setExpiry(ttl(HOUR_MS)).build()),
+                        () ->
+                                call(
+                                        KvMethod.CAS_PUT,
+                                        casPutRequest("c", "v").setExpiry(NO_EXPIRY).build()),
+                        () ->
+                                call(
+                                        KvMethod.CAS_INCREMENT,
+                                        CasIncrementRequest.newBuilder()
+                                                .setContext(context)
+                                                .setKey(key)
+                                                .setExpiry(ttl(HOUR_MS))
+                                                .build()),
+                        () ->
+                                call(
+                                        KvMethod.COMPARE_AND_SWAP,
+                                        CompareAndSwapRequest.newBuilder()
+                                                .setContext(context)
+                                                .setKey(key)
+                                                .setExpectedVersion(1)
+                                                .setExpiry(ttl(HOUR_MS))
+                                                .build()),
+                        () -> casBatch(operation("c").setPut(key)),
+                        () ->
+                                casBatch(
+                                        operation("c")
+                                                .setSwap(key)
+                                                .setExpectedVersion(1)
+                                                .setExpiry(ttl(HOUR_MS))));
+        node.clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since() - 1);
+
+        for (ThrowingCallable write : writes) {
+            assertThatThrownBy(write)
+                    .hasMessageContainingAll("FAILED_PRECONDITION", "at cluster version 2");
+        }
+        assertThat(casBatchGet("c").getEntriesList()).containsExactly(entry("c", 1, "c"));
+    }
+
+    @Test
+    void everyWriteSetsATtlAndEveryReadReportsIt() {
+        node.clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since());
+        ByteString value = copyFromUtf8("v");
+        call(KvMethod.CAS_PUT, casPutRequest("b", "v").setExpiry(ttl(HOUR_MS)).build());
+        call(
+                KvMethod.COMPARE_AND_SWAP,
+                CompareAndSwapRequest.newBuilder()
+                        .setContext(context)
+                        .setKey(copyFromUtf8("c"))
+                        .setExpectedVersion(1)
+                        .setExpiry(ttl(HOUR_MS))
+                        .build());
+        casBatch(
+                operation("d").setSwap(value).setExpectedVersion(1).setExpiry(ttl(HOUR_MS)),
+                operation("e").setPut(value).setExpiry(ttl(HOUR_MS)));
+        call(
+                KvMethod.CAS_INCREMENT,
+                CasIncrementRequest.newBuilder()
+                        .setContext(context)
+                        .setKey(copyFromUtf8("f"))
+                        .setExpiry(ttl(HOUR_MS))
+                        .build());
+
+        for (List<VersionedEntry> entries :
+                List.of(
+                        casBatchGet("b", "c", "d", "e", "f").getEntriesList(),
+                        call(KvMethod.CAS_SCAN, casScan().build()).getEntriesList(),
+                        call(KvMethod.CAS_SCAN, casScan().setKeysOnly(true).build())
+                                .getEntriesList())) {
+            assertThat(entries)
+                    .hasSize(5)
+                    .allSatisfy(
+                            entry -> assertThat(entry.getTtlMs()).isBetween(HOUR_MS / 2, HOUR_MS));
+        }
+        casPut("b", "kept");
+        assertThat(casGet("b").getTtlMs()).isBetween(HOUR_MS / 2, HOUR_MS);
+        call(KvMethod.CAS_PUT, casPutRequest("b", "v").setExpiry(NO_EXPIRY).build());
+        assertThat(casGet("b").hasTtlMs()).isFalse();
+    }
+
+    @Test
+    void rejectsInvalidExpiryAndChangesNothing() {
+        node.clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since());
+        ByteString value = copyFromUtf8("v");
+        Map.of(
+                        ttl(0),
+                        "TTL is 0 ms",
+                        ttl(ExpiryLimits.MAX_TTL_MS + 1),
+                        "10 years",
+                        ttl(-1),
+                        "10 years",
+                        ExpiryChange.getDefaultInstance(),
+                        "the expiry is empty",
+                        ExpiryChange.newBuilder().setLeaseId(value).build(),
+                        "lease ID is 1 bytes")
+                .forEach((expiry, message) -> {
+                    assertInvalid(
+                            () ->
+                                    call(
+                                            KvMethod.CAS_PUT,
+                                            casPutRequest("c", "v").setExpiry(expiry).build()),
+                            message);
+                    assertInvalid(
+                            () -> casBatch(operation("c").setPut(value).setExpiry(expiry)),
+                            message);
+                });
+        assertInvalid(
+                () -> casBatch(operation("c").setPut(value).setExpectedVersion(1)), "use a swap");
+        CasOperation.Builder delete = operation("c").setExpectedVersion(1).setExpiry(NO_EXPIRY);
+        delete.getDeleteBuilder();
+        assertInvalid(() -> casBatch(delete), "only on a swap or put");
+
+        assertThat(casBatchGet("c").getEntriesList()).containsExactly(entry("c", 1, "c"));
+    }
+
+    private static ExpiryChange ttl(long millis) {
+        return ExpiryChange.newBuilder().setTtlMs(millis).build();
+    }
+
+    private static CasOperation.Builder operation(String key) {
+        return CasOperation.newBuilder().setKey(copyFromUtf8(key));
+    }
+
+    private void casBatch(CasOperation.Builder... operations) {
+        var request = CasBatchRequest.newBuilder().setContext(context);
+        List.of(operations).forEach(request::addOperations);
+        assertThat(call(KvMethod.CAS_BATCH, request.build()).hasSwapped()).isTrue();
+    }
+
+    private CasGetResponse casGet(String key) {
+        return call(
+                KvMethod.CAS_GET,
+                CasGetRequest.newBuilder().setContext(context).setKey(copyFromUtf8(key)).build());
     }
 
     private <Q, R> R call(KvMethod<Q, R> method, Q request) {

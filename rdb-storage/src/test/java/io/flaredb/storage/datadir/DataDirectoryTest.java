@@ -123,7 +123,7 @@ final class DataDirectoryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {6, 7, 10})
+    @ValueSource(ints = {6, 7, 11})
     void rejectsOlderAndNewerFormats(int version) {
         StorageEngine.open(dir, OPTIONS).close();
         setFormat(version);
@@ -131,7 +131,7 @@ final class DataDirectoryTest {
         assertUnusable(
                 "has format "
                         + version
-                        + ", but this version of FlareDB supports only formats 8 and 9");
+                        + ", but this version of FlareDB supports only formats 8 to 10");
     }
 
     @Test
