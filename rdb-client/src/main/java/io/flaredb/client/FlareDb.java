@@ -5,6 +5,7 @@ import io.flaredb.client.auth.Auth;
 import io.flaredb.client.factory.DefaultFlareDb;
 import io.flaredb.client.factory.EmbeddedLoader;
 import io.flaredb.client.lease.Leases;
+import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.tso.Tso;
 import io.flaredb.client.watch.Watches;
 import java.nio.file.Path;
@@ -78,6 +79,9 @@ public interface FlareDb extends AutoCloseable {
 
     /** Returns the interface for leases, which delete their CAS keys when they end. */
     Leases leases();
+
+    /** Returns the interface for locks, leader elections and prefix caches. */
+    Recipes recipes();
 
     /** Returns the timestamp oracle. */
     Tso tso();

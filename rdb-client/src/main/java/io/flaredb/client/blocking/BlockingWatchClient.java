@@ -9,7 +9,6 @@ import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.client.watch.Watches;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Flow;
 
 /** Implements {@link Watches} by waiting for the futures of {@link AsyncWatches}. Thread-safe. */
@@ -24,22 +23,12 @@ public final class BlockingWatchClient implements Watches {
 
     @Override
     public Watch watch(KeyRange range, WatchOptions options, WatchListener listener) {
-        return await(direct.watch(range, options, listener));
+        return FutureWaiter.resource(direct.watch(range, options, listener), Watch::close);
     }
 
     @Override
     public Watch watch(Bytes key, WatchOptions options, WatchListener listener) {
-        return await(direct.watch(key, options, listener));
-    }
-
-    private static Watch await(CompletableFuture<Watch> future) {
-        try {
-            return FutureWaiter.read(future);
-        } catch (RuntimeException e) { // after an interrupt, the caller cannot close the watch
-            future.cancel(false);
-            future.thenAccept(Watch::close);
-            throw e;
-        }
+        return FutureWaiter.resource(direct.watch(key, options, listener), Watch::close);
     }
 
     @Override

@@ -9,21 +9,23 @@ import io.flaredb.client.spi.WriteOutcomes;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
+import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Waits for futures in the blocking clients, and converts failures and interrupts into API
  * exceptions.
  */
-final class FutureWaiter {
+public final class FutureWaiter {
     private FutureWaiter() {}
 
     /**
      * Waits for a read. An interrupt fails the read even if its result is already available.
      * Otherwise a thread that only reads from an embedded store would never notice the interrupt.
      */
-    static <T extends @Nullable Object> T read(CompletableFuture<T> future) {
+    public static <T extends @Nullable Object> T read(CompletableFuture<T> future) {
         try {
             T result = Futures.await(future);
             if (Thread.currentThread().isInterrupted()) {
@@ -37,8 +39,43 @@ final class FutureWaiter {
         }
     }
 
+    /** Waits for a resource like a read, and closes it if the caller cannot receive it. */
+    public static <T> T resource(CompletableFuture<T> future, Consumer<T> close) {
+        try {
+            return read(future);
+        } catch (RuntimeException e) {
+            future.cancel(false);
+            future.thenAccept(close);
+            throw e;
+        }
+    }
+
+    /**
+     * Starts an operation that has no time limit, and waits for it. An interrupt cancels the
+     * operation. If it has already completed, this method returns its result and keeps the
+     * interrupt flag.
+     */
+    public static <T> T interruptibly(Supplier<CompletableFuture<T>> operation)
+            throws InterruptedException {
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        CompletableFuture<T> future = operation.get();
+        try {
+            return Futures.await(future);
+        } catch (ExecutionException e) {
+            throw toCallerException(e);
+        } catch (InterruptedException e) {
+            if (future.cancel(false) || future.isCompletedExceptionally()) {
+                throw e;
+            }
+            Thread.currentThread().interrupt();
+            return future.join();
+        }
+    }
+
     /** Waits for an administrative change, whose outcome cannot be resolved. */
-    static <T extends @Nullable Object> T change(CompletableFuture<T> future) {
+    public static <T extends @Nullable Object> T change(CompletableFuture<T> future) {
         try {
             return Futures.await(future);
         } catch (ExecutionException e) {

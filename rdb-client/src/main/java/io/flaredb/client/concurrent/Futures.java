@@ -79,6 +79,23 @@ public final class Futures {
         }
     }
 
+    /** Returns a future that completes like the given one, but on an executor. */
+    public static <T extends @Nullable Object> CompletableFuture<T> completeOn(
+            Executor executor, CompletableFuture<T> future) {
+        CompletableFuture<T> result = new CompletableFuture<>();
+        future.whenComplete((value, error) ->
+                dispatch(
+                        executor,
+                        () -> {
+                            if (error == null) {
+                                result.complete(value);
+                            } else {
+                                result.completeExceptionally(unwrap(error));
+                            }
+                        }));
+        return result;
+    }
+
     /**
      * Returns the common pool, or a thread-per-task executor if its parallelism is set to 0. Before
      * Java 25, such a pool accepts tasks but never runs them.

@@ -14,6 +14,7 @@ import io.flaredb.client.blocking.BlockingRawClient;
 import io.flaredb.client.blocking.BlockingTsoClient;
 import io.flaredb.client.blocking.BlockingWatchClient;
 import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.coordination.RecipeClient;
 import io.flaredb.client.keepalive.LeaseRenewer;
 import io.flaredb.client.lease.Leases;
 import io.flaredb.client.operation.AsyncAuthClient;
@@ -26,6 +27,7 @@ import io.flaredb.client.operation.AsyncWatchClient;
 import io.flaredb.client.operation.KeepAliveSender;
 import io.flaredb.client.operation.OperationRunner;
 import io.flaredb.client.operation.PerKeyUpdateQueue;
+import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.remote.RemoteBackend;
 import io.flaredb.client.retry.RetryLoop;
 import io.flaredb.client.spi.Backend;
@@ -49,6 +51,7 @@ public final class DefaultFlareDb implements FlareDb {
     private final Watches watches;
     private final LeaseRenewer renewer;
     private final Leases leases;
+    private final RecipeClient recipes;
     private final Tso tso;
     private final Cluster cluster;
     private final Auth auth;
@@ -132,6 +135,13 @@ public final class DefaultFlareDb implements FlareDb {
                         new AsyncLeaseClient(kv, direct, renewer),
                         new AsyncLeaseClient(kv, dispatching, renewer),
                         executor);
+        this.recipes =
+                new RecipeClient(
+                        new AsyncCasClient(kv, kv, direct, retry, updates, executor),
+                        new AsyncLeaseClient(kv, direct, renewer),
+                        new AsyncWatchClient(watchManager, direct),
+                        timer,
+                        options);
         this.tso =
                 new BlockingTsoClient(
                         new AsyncTsoClient(backend, direct),
@@ -167,6 +177,11 @@ public final class DefaultFlareDb implements FlareDb {
     }
 
     @Override
+    public Recipes recipes() {
+        return recipes;
+    }
+
+    @Override
     public Tso tso() {
         return tso;
     }
@@ -183,6 +198,7 @@ public final class DefaultFlareDb implements FlareDb {
 
     @Override
     public void close() {
+        recipes.close();
         lifecycle.close();
         watchManager.close();
         renewer.close();

@@ -345,6 +345,13 @@ public final class LeaseRenewer implements AutoCloseable {
         }
 
         @Override
+        public Duration remaining() {
+            synchronized (lock) {
+                return Duration.ofNanos(isManaged() ? Math.max(0, validUntil - now()) : 0);
+            }
+        }
+
+        @Override
         public void onLost(Runnable callback) {
             Objects.requireNonNull(callback, "callback");
             synchronized (lock) {

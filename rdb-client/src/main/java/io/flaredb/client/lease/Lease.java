@@ -22,6 +22,9 @@ public interface Lease extends AutoCloseable {
      */
     boolean isValid();
 
+    /** Returns how long the lease remains valid if no further renewal succeeds, or zero. */
+    Duration remaining();
+
     /**
      * Registers a callback that runs once, on the executor of the client's options, when the lease
      * is lost. A lease is lost when the cluster reports that it has ended, when no renewal succeeds

@@ -39,7 +39,7 @@ public interface DistributedLock {
      * leaves the queue before it returns, so a slow cluster can delay it beyond the timeout.
      *
      * @return empty if the lock was not free within the timeout
-     * @throws UnavailableException if the caller could not join the queue within the timeout
+     * @throws UnavailableException if the cluster is unavailable when the timeout expires
      */
     Optional<HeldLock> tryAcquire(Duration timeout) throws InterruptedException;
 

@@ -3,6 +3,7 @@ package io.flaredb.client.recipe;
 import io.flaredb.client.CasKv;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.FlareDbOptions;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -30,6 +31,12 @@ public interface HeldLock extends AutoCloseable {
      * fail, the result becomes false before another contender can acquire the lock.
      */
     boolean isHeld();
+
+    /**
+     * Returns how long the lock lasts at least if no further renewal succeeds, or zero if it is not
+     * held. This is normally above half of the TTL. Use it to stop work before the lock is lost.
+     */
+    Duration remaining();
 
     /**
      * Registers a callback that runs once if the lock is lost before it is released: its lease has

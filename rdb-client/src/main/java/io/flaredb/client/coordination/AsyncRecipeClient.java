@@ -1,0 +1,178 @@
+package io.flaredb.client.coordination;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.coordination.LockRequest.Claim;
+import io.flaredb.client.recipe.AsyncDistributedLock;
+import io.flaredb.client.recipe.AsyncElection;
+import io.flaredb.client.recipe.AsyncRecipes;
+import io.flaredb.client.recipe.ElectedLeader;
+import io.flaredb.client.recipe.ElectionListener;
+import io.flaredb.client.recipe.HeldLock;
+import io.flaredb.client.recipe.Leadership;
+import io.flaredb.client.recipe.PrefixCache;
+import io.flaredb.client.spi.ExpiryMapper;
+import io.flaredb.client.watch.AsyncWatches;
+import io.flaredb.client.watch.Watch;
+import io.flaredb.client.watch.WatchOptions;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.function.Function;
+
+/** Implements {@link AsyncRecipes} for both remote and embedded backends. Thread-safe. */
+final class AsyncRecipeClient implements AsyncRecipes {
+    private final LockManager locks;
+    private final AsyncWatches watches;
+    private final Timer timer;
+    private final Duration requestTimeout;
+    private final Executor completionExecutor;
+
+    AsyncRecipeClient(
+            LockManager locks,
+            AsyncWatches watches,
+            Timer timer,
+            Duration requestTimeout,
+            Executor completionExecutor) {
+        this.locks = locks;
+        this.watches = watches;
+        this.timer = timer;
+        this.requestTimeout = requestTimeout;
+        this.completionExecutor = completionExecutor;
+    }
+
+    @Override
+    public AsyncDistributedLock lock(Bytes name, Duration ttl) {
+        LockKeys keys = new LockKeys(name);
+        checkTtl(ttl);
+        return new AsyncDistributedLock() {
+            @Override
+            public CompletableFuture<HeldLock> acquire() {
+                return request(keys, ttl, uniqueClaim(), LockRequest.NO_TIMEOUT, Optional::get);
+            }
+
+            @Override
+            public CompletableFuture<Optional<HeldLock>> tryAcquire(Duration timeout) {
+                return request(
+                        keys, ttl, uniqueClaim(), toNanos(timeout), held -> held.map(hold -> hold));
+            }
+        };
+    }
+
+    private static Claim uniqueClaim() {
+        return new Claim(Bytes.utf8(UUID.randomUUID().toString()), true);
+    }
+
+    @Override
+    public AsyncElection election(Bytes name, Duration ttl) {
+        LockKeys keys = new LockKeys(name);
+        checkTtl(ttl);
+        return new AsyncElection() {
+            @Override
+            public CompletableFuture<Leadership> campaign(Bytes value) {
+                return request(
+                        keys, ttl, new Claim(value, false), LockRequest.NO_TIMEOUT, Optional::get);
+            }
+
+            @Override
+            public CompletableFuture<Optional<Leadership>> tryCampaign(
+                    Bytes value, Duration timeout) {
+                return request(
+                        keys,
+                        ttl,
+                        new Claim(value, false),
+                        toNanos(timeout),
+                        held -> held.map(hold -> hold));
+            }
+
+            @Override
+            public CompletableFuture<Optional<ElectedLeader>> leader() {
+                return deliver(locks.cas.get(name), ElectionObserver::toLeader, unused -> {});
+            }
+
+            @Override
+            public CompletableFuture<Watch> observe(ElectionListener listener) {
+                Objects.requireNonNull(listener, "listener");
+                return deliver(
+                        watches.watch(
+                                name,
+                                WatchOptions.DEFAULT.withInitialState(),
+                                new ElectionObserver(name, listener)),
+                        watch -> watch,
+                        Watch::close);
+            }
+        };
+    }
+
+    @Override
+    public CompletableFuture<PrefixCache> cache(Bytes prefix, long maxBytes) {
+        if (maxBytes <= 0) {
+            return CompletableFuture.failedFuture(
+                    new InvalidRequestException(
+                            "the cache's limit is " + maxBytes + " bytes; it must be positive"));
+        }
+        return deliver(
+                new WatchedCache(prefix, maxBytes).load(watches, timer, requestTimeout),
+                cache -> cache,
+                PrefixCache::close);
+    }
+
+    private <T> CompletableFuture<T> request(
+            LockKeys keys,
+            Duration ttl,
+            Claim claim,
+            long timeoutNanos,
+            Function<Optional<LockHold>, T> mapper) {
+        String problem = SizeLimits.valueProblem(claim.value().size());
+        if (problem != null) {
+            return CompletableFuture.failedFuture(new InvalidRequestException(problem));
+        }
+        LockRequest request = new LockRequest(locks, keys, ttl, claim, timeoutNanos);
+        CompletableFuture<T> result =
+                deliver(request.start(), mapper, held -> held.ifPresent(LockHold::release));
+        result.whenComplete((value, error) -> request.cancel());
+        return result;
+    }
+
+    /**
+     * Passes a result to the caller on the completion executor.
+     *
+     * @param dispose frees the result if the caller has cancelled or completed the future
+     */
+    private <A, T> CompletableFuture<T> deliver(
+            CompletableFuture<A> source, Function<A, T> mapper, Consumer<A> dispose) {
+        CompletableFuture<T> result = new CompletableFuture<>();
+        source.whenComplete((value, error) ->
+                Futures.dispatch(
+                        completionExecutor,
+                        () -> {
+                            if (error != null) {
+                                result.completeExceptionally(Futures.unwrap(error));
+                            } else if (result.isDone() || !result.complete(mapper.apply(value))) {
+                                dispose.accept(value);
+                            }
+                        }));
+        return result;
+    }
+
+    private static void checkTtl(Duration ttl) {
+        String problem = ExpiryLimits.leaseTtlProblem(ExpiryMapper.toMillis(ttl));
+        if (problem != null) {
+            throw new InvalidRequestException(problem);
+        }
+    }
+
+    /** Saturates, so that a very long timeout means no timeout. */
+    private static long toNanos(Duration timeout) {
+        return TimeUnit.NANOSECONDS.convert(timeout);
+    }
+}
