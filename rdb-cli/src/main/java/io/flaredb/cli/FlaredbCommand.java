@@ -19,7 +19,7 @@ import picocli.CommandLine.ScopeType;
             "1:failure not covered by another code",
             "2:invalid usage; nothing was changed",
             "3:version conflict; nothing was changed",
-            "4:key not found",
+            "4:key or lease not found",
             "5:cluster unavailable or request timed out; nothing was changed",
             "6:outcome unknown; the write may or may not have been applied",
             "7:access denied or TLS handshake failed; nothing was changed",

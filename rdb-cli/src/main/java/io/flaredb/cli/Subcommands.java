@@ -15,6 +15,7 @@ import io.flaredb.cli.daemon.PdCommand;
 import io.flaredb.cli.daemon.ServerCommand;
 import io.flaredb.cli.dev.DevCommand;
 import io.flaredb.cli.kv.CasCommand;
+import io.flaredb.cli.kv.LeaseCommand;
 import io.flaredb.cli.kv.RawCommand;
 import io.flaredb.cli.kv.TsoCommand;
 import io.flaredb.cli.node.InitCommand;
@@ -43,6 +44,7 @@ final class Subcommands {
                     ServerCommand.class,
                     RawCommand.class,
                     CasCommand.class,
+                    LeaseCommand.class,
                     TsoCommand.class,
                     StatusCommand.class,
                     HealthCommand.class,

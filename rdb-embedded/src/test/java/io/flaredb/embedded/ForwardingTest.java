@@ -23,10 +23,18 @@ import io.flaredb.proto.kv.CompareAndSwapResponse;
 import io.flaredb.proto.kv.CountRequest;
 import io.flaredb.proto.kv.CountResponse;
 import io.flaredb.proto.kv.DeleteRangeRequest;
+import io.flaredb.proto.kv.ExpiryChange;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.FlareKvGrpc.FlareKvBlockingStub;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseGetRequest;
+import io.flaredb.proto.kv.LeaseGrantRequest;
+import io.flaredb.proto.kv.LeaseKeepAliveRequest;
+import io.flaredb.proto.kv.LeaseKeysRequest;
+import io.flaredb.proto.kv.LeaseKeysResponse;
+import io.flaredb.proto.kv.LeaseRevokeRequest;
+import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.RawBatchGetRequest;
 import io.flaredb.proto.kv.RawBatchGetResponse;
 import io.flaredb.proto.kv.RawBatchPutRequest;
@@ -461,6 +469,63 @@ class ForwardingTest {
     }
 
     /** Returns the keys of each page. */
+    @Test
+    void servesLeasesWhoseIdsAndKeysAreInSeveralRegions() {
+        long ttlMs = 3_600_000;
+        List<ByteString> ids =
+                Stream.of("zzzzzzzz", "aaaaaaaa", "hhhhhhhh")
+                        .map(prefix ->
+                                kv().leaseGrant(
+                                                LeaseGrantRequest.newBuilder()
+                                                        .setIdPrefix(copyFromUtf8(prefix))
+                                                        .setTtlMs(ttlMs)
+                                                        .build())
+                                        .getLeaseId())
+                        .toList();
+        ByteString id = ids.get(1);
+        ExpiryChange attach = ExpiryChange.newBuilder().setLeaseId(id).build();
+        KEYS.forEach(key -> kv().casIncrement(increment(key).setExpiry(attach).build()));
+
+        LeaseKeysResponse keys =
+                kv().leaseKeys(LeaseKeysRequest.newBuilder().setLeaseId(id).build());
+        assertThat(keys.getKeysList()).map(ByteString::toStringUtf8).isEqualTo(KEYS);
+        assertThat(keys.hasResumeKey()).isFalse();
+
+        LeaseRevokeRequest revoke =
+                LeaseRevokeRequest.newBuilder().setLeaseId(id).setRequestId(newId()).build();
+        assertThat(kv().leaseRevoke(revoke).hasLeaseEnded()).isFalse();
+        assertThat(kv().casCount(CountRequest.getDefaultInstance()).getCount()).isZero();
+        assertThat(kv().leaseRevoke(revoke).hasLeaseEnded()).as("a duplicate").isFalse();
+        assertThat(kv().casIncrement(increment("z").setExpiry(attach).build()).hasLeaseEnded())
+                .isTrue();
+
+        assertThat(
+                        kv().leaseKeepAlive(
+                                        LeaseKeepAliveRequest.newBuilder()
+                                                .addAllLeaseIds(ids)
+                                                .addLeaseIds(ids.getFirst())
+                                                .build())
+                                .getTtlMsList())
+                .containsExactly(ttlMs, 0L, ttlMs, ttlMs);
+        assertThat(
+                        kv().leaseGet(LeaseGetRequest.newBuilder().addAllLeaseIds(ids).build())
+                                .getLeasesList())
+                .map(LeaseStatus::getTtlMs)
+                .containsExactly(ttlMs, 0L, ttlMs);
+    }
+
+    @Test
+    void retriedGrantWithoutPrefixReturnsTheSameLease() {
+        LeaseGrantRequest.Builder grant = LeaseGrantRequest.newBuilder().setTtlMs(60_000);
+        assertThat(kv().leaseGrant(grant.build())).isNotEqualTo(kv().leaseGrant(grant.build()));
+        for (int i = 0; i < 10; i++) {
+            LeaseGrantRequest request = grant.setRequestId(newId()).build();
+            assertThat(kv().leaseGrant(request).getLeaseId())
+                    .hasSize(16)
+                    .isEqualTo(kv().leaseGrant(request).getLeaseId());
+        }
+    }
+
     private List<List<String>> scan(String start, String end, int limit, boolean reverse) {
         var request =
                 RawScanRequest.newBuilder()

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.KeyValue;
@@ -13,8 +14,11 @@ import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
 import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.lease.Lease;
+import io.flaredb.client.lease.LeaseId;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -92,6 +96,25 @@ class LostResponseTest {
         }
         assertThat(direct.raw().count(KeyRange.ALL)).isZero();
         assertThat(direct.cas().get(KEY)).contains(new VersionedValue(1, LARGE_VALUE));
+    }
+
+    @Test
+    void resolvesGrantAndRevocationWhoseResponsesAreAllLost() {
+        LeaseId revoked = direct.leases().grantUnmanaged(Duration.ofHours(1));
+        direct.cas().put(KEY, VALUE, Expiry.lease(revoked));
+        proxy.dropAllWriteResponses();
+        try (FlareDb db = FlareDb.connect(proxy.address(), FlareDbOptions.defaults())) {
+            CompletableFuture<Lease> grant = db.leases().async().grant(Duration.ofHours(1));
+            CompletableFuture<Void> revocation = db.leases().async().revoke(revoked);
+
+            assertThat(resolve(grant))
+                    .isInstanceOfSatisfying(
+                            WriteOutcome.LeaseGranted.class,
+                            granted ->
+                                    assertThat(direct.leases().inspect(granted.id())).isPresent());
+            assertThat(resolve(revocation)).isEqualTo(new WriteOutcome.Written());
+        }
+        assertThat(direct.cas().get(KEY)).isEmpty();
     }
 
     private static WriteOutcome resolve(CompletableFuture<?> write) {

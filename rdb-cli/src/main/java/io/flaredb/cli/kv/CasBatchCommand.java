@@ -8,11 +8,13 @@ import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
@@ -29,6 +31,7 @@ import picocli.CommandLine.TypeConversionException;
                         + " expected versions.",
         footer = {
             "%nPrints each key and its new version: puts first, then deletes, then checks.",
+            "--ttl, --lease and --no-ttl apply to the key of every --put.",
             "Use --encoding hex or base64 for a VALUE that starts with a dash.",
             "%nExit code 3: a key is not at its expected version; nothing was changed.",
             "%nExample: transfer a lease only if the configuration is unchanged",
@@ -46,7 +49,7 @@ final class CasBatchCommand extends ClientCommand {
             paramLabel = "KEY VERSION VALUE",
             hideParamSyntax = true,
             description =
-                    "Write a key that is at VERSION; 0 means that it must not exist. Repeatable.")
+                    "Write a key that is at VERSION; 0 means that it must not exist, and 'any' writes it unconditionally. Repeatable.")
     private List<String> puts = new ArrayList<>();
 
     @Option(
@@ -64,6 +67,8 @@ final class CasBatchCommand extends ClientCommand {
             hideParamSyntax = true,
             description = "Require that a key is at VERSION, without changing it. Repeatable.")
     private List<String> checks = new ArrayList<>();
+
+    @Mixin private ExpiryOptions expiryOptions;
 
     record AppliedJson(boolean swapped, List<KeyVersionJson> versions) {}
 
@@ -96,12 +101,19 @@ final class CasBatchCommand extends ClientCommand {
 
     private List<CasOperation> operations() {
         List<CasOperation> operations = new ArrayList<>();
+        Expiry expiry = expiryOptions.expiry();
+        if (puts.isEmpty() && !(expiry instanceof Expiry.Keep)) {
+            throw new ParameterException(
+                    spec.commandLine(), "--ttl, --lease and --no-ttl require at least one --put");
+        }
         for (int i = 0; i < puts.size(); i += PUT_ARITY) {
+            Bytes key = options.decode("KEY", puts.get(i));
+            String version = puts.get(i + 1);
+            Bytes value = options.decode("VALUE", puts.get(i + 2));
             operations.add(
-                    CasOperation.swap(
-                            options.decode("KEY", puts.get(i)),
-                            version("--put", puts.get(i + 1)),
-                            options.decode("VALUE", puts.get(i + 2))));
+                    version.equals("any")
+                            ? CasOperation.put(key, value, expiry)
+                            : CasOperation.swap(key, version("--put", version), value, expiry));
         }
         for (int i = 0; i < deletes.size(); i += PAIR_ARITY) {
             operations.add(

@@ -11,14 +11,18 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.IncrementResult;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.StringJoiner;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.ITypeConverter;
@@ -45,9 +49,8 @@ import picocli.CommandLine.TypeConversionException;
             CasBatchCommand.class
         })
 public final class CasCommand extends CommandGroup {
-    record FoundJson(boolean found, Bytes key, Uint64 version, Bytes value) {}
-
-    record EntryJson(Bytes key, Uint64 version, Bytes value) {}
+    private static final String EXPIRY_COLUMN_HELP =
+            "A key that expires has a further column, such as 'ttl 9.873s' or 'lease ID'.";
 
     /** The value is a string because JavaScript and jq round 64-bit numbers. */
     record IncrementedJson(Uint64 version, String value) {}
@@ -65,7 +68,8 @@ public final class CasCommand extends CommandGroup {
                 "%nExamples:",
                 "  flaredb cas put counter 1 --expect 0     create the key",
                 "  flaredb cas put counter 2 --expect 1     update it if it is at version 1",
-                "  flaredb cas put counter 9 --expect any   write it unconditionally"
+                "  flaredb cas put counter 9 --expect any   write it unconditionally",
+                "  flaredb cas put otp 4711 --expect 0 --ttl 5m"
             })
     static final class Put extends ClientCommand {
         @Mixin private PutArguments put;
@@ -81,15 +85,18 @@ public final class CasCommand extends CommandGroup {
                                 + " 'any', the key is written regardless of its version.")
         private OptionalLong expected;
 
+        @Mixin private ExpiryOptions expiryOptions;
+
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             Bytes key = put.key(options);
+            Expiry expiry = expiryOptions.expiry();
             Bytes value = put.value(options);
             CasResult result =
                     WriteOutcomeResolver.swap(() ->
                             expected.isPresent()
-                                    ? db.cas().put(key, expected.getAsLong(), value)
-                                    : new CasResult.Swapped(db.cas().put(key, value)));
+                                    ? db.cas().put(key, expected.getAsLong(), value, expiry)
+                                    : new CasResult.Swapped(db.cas().put(key, value, expiry)));
             // An unconditional put cannot conflict, so its expected version is never reported.
             return report(key, expected.orElse(0), result, output);
         }
@@ -117,11 +124,14 @@ public final class CasCommand extends CommandGroup {
                 description = "The number to add; may be negative. Default: 1.")
         private long delta;
 
+        @Mixin private ExpiryOptions expiryOptions;
+
         @Override
         protected ExitCode run(FlareDb db, Output output) {
             Bytes name = options.decode("KEY", key);
+            Expiry expiry = expiryOptions.expiry();
             IncrementResult result =
-                    WriteOutcomeResolver.increment(() -> db.cas().increment(name, delta));
+                    WriteOutcomeResolver.increment(() -> db.cas().increment(name, delta, expiry));
             String value = Long.toString(result.value());
             if (output.isJson()) {
                 output.json(new IncrementedJson(new Uint64(result.version()), value));
@@ -135,7 +145,10 @@ public final class CasCommand extends CommandGroup {
     @Command(
             name = "get",
             description = "Read a key. Prints its version and its value on separate lines.",
-            footer = "%nExit code 4: the key does not exist. Text output is then empty.")
+            footer = {
+                "%nFor a key that expires, a further line has the remaining time, such as 'ttl 9.873s', or 'lease ID'.",
+                "%nExit code 4: the key does not exist. Text output is then empty."
+            })
     static final class Get extends ClientCommand {
         @Parameters(paramLabel = "KEY", description = HelpTexts.KEY)
         private String key;
@@ -146,23 +159,26 @@ public final class CasCommand extends CommandGroup {
         protected ExitCode run(FlareDb db, Output output) {
             Bytes name = options.decode("KEY", key);
             Optional<VersionedValue> found = stale.cas(db).get(name);
-            if (output.isJson()) {
-                output.json(
-                        found.isPresent()
-                                ? new FoundJson(
-                                        true,
-                                        name,
-                                        new Uint64(found.get().version()),
-                                        found.get().value())
-                                : new NotFoundJson(name));
-            } else if (found.isPresent()) {
-                String value = output.encoded(found.get().value());
-                output.line(Long.toUnsignedString(found.get().version()));
-                output.line(value);
-            } else {
-                output.notFound(name);
+            if (found.isEmpty()) {
+                if (output.isJson()) {
+                    output.json(new NotFoundJson(name));
+                } else {
+                    output.notFound(name);
+                }
+                return ExitCode.NOT_FOUND;
             }
-            return found.isPresent() ? ExitCode.OK : ExitCode.NOT_FOUND;
+            VersionedEntry entry = toEntry(name, found.get());
+            if (output.isJson()) {
+                Map<String, Object> json = new LinkedHashMap<>(Map.of("found", true));
+                json.putAll(toJson(entry, true));
+                output.json(json);
+            } else {
+                String value = output.encoded(entry.value());
+                output.line(Long.toUnsignedString(entry.version()));
+                output.line(value);
+                ExpiryFormat.text(entry).ifPresent(output::line);
+            }
+            return ExitCode.OK;
         }
     }
 
@@ -232,6 +248,7 @@ public final class CasCommand extends CommandGroup {
                 "%nText output has one entry per line: key, tab, version, tab, value. --keys-only"
                         + " prints the key and the version. Use -o json or --encoding hex if the data"
                         + " may contain tabs or line breaks.",
+                EXPIRY_COLUMN_HELP,
                 "%nExamples:",
                 "  flaredb cas scan --prefix lock/ --keys-only",
                 "  flaredb cas scan --prefix job/ --reverse --limit 1"
@@ -244,7 +261,7 @@ public final class CasCommand extends CommandGroup {
         protected ExitCode run(FlareDb db, Output output) {
             Iterable<VersionedEntry> entries =
                     stale.cas(db).scan(scan.range(options), scan.scanOptions());
-            return scan.isKeysOnly() ? printKeys(entries, output) : printEntries(entries, output);
+            return printEntries(entries, !scan.isKeysOnly(), output);
         }
     }
 
@@ -269,6 +286,7 @@ public final class CasCommand extends CommandGroup {
                     "Read several keys with their versions. Keys that do not exist are omitted.",
             footer = {
                 "%nText output has one entry per line: key, tab, version, tab, value.",
+                EXPIRY_COLUMN_HELP,
                 "%nExample:",
                 "  flaredb cas batch-get lease config"
             })
@@ -280,11 +298,8 @@ public final class CasCommand extends CommandGroup {
         protected ExitCode run(FlareDb db, Output output) {
             List<Bytes> names = keys.stream().map(key -> options.decode("KEY", key)).toList();
             List<VersionedEntry> entries = new ArrayList<>();
-            db.cas()
-                    .batchGet(names)
-                    .forEach((key, found) ->
-                            entries.add(new VersionedEntry(key, found.version(), found.value())));
-            return printEntries(entries, output);
+            db.cas().batchGet(names).forEach((key, found) -> entries.add(toEntry(key, found)));
+            return printEntries(entries, true, output);
         }
     }
 
@@ -317,24 +332,40 @@ public final class CasCommand extends CommandGroup {
         }
     }
 
-    private static ExitCode printKeys(Iterable<VersionedEntry> entries, Output output) {
+    private static VersionedEntry toEntry(Bytes key, VersionedValue found) {
+        return new VersionedEntry(key, found.version(), found.value(), found.ttl(), found.lease());
+    }
+
+    private static ExitCode printEntries(
+            Iterable<VersionedEntry> entries, boolean withValues, Output output) {
         output.entries(
                 entries,
-                entry -> keyAndVersion(entry, output),
-                entry -> new KeyVersionJson(entry.key(), new Uint64(entry.version())));
+                entry -> toLine(entry, withValues, output),
+                entry -> toJson(entry, withValues));
         return ExitCode.OK;
     }
 
-    private static ExitCode printEntries(Iterable<VersionedEntry> entries, Output output) {
-        output.entries(
-                entries,
-                entry -> keyAndVersion(entry, output) + '\t' + output.encoded(entry.value()),
-                entry -> new EntryJson(entry.key(), new Uint64(entry.version()), entry.value()));
-        return ExitCode.OK;
+    private static String toLine(VersionedEntry entry, boolean withValue, Output output) {
+        StringJoiner line =
+                new StringJoiner("\t")
+                        .add(output.encoded(entry.key()))
+                        .add(Long.toUnsignedString(entry.version()));
+        if (withValue) {
+            line.add(output.encoded(entry.value()));
+        }
+        ExpiryFormat.text(entry).ifPresent(line::add);
+        return line.toString();
     }
 
-    private static String keyAndVersion(VersionedEntry entry, Output output) {
-        return output.encoded(entry.key()) + '\t' + Long.toUnsignedString(entry.version());
+    private static Map<String, Object> toJson(VersionedEntry entry, boolean withValue) {
+        Map<String, Object> json = new LinkedHashMap<>();
+        json.put("key", entry.key());
+        json.put("version", new Uint64(entry.version()));
+        if (withValue) {
+            json.put("value", entry.value());
+        }
+        ExpiryFormat.addTo(json, entry);
+        return json;
     }
 
     /**

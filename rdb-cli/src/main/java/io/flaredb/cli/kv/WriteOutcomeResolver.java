@@ -8,6 +8,7 @@ import io.flaredb.client.IncrementResult;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.lease.LeaseId;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
@@ -99,6 +100,24 @@ final class WriteOutcomeResolver {
                         WriteOutcome.LeaseGranted _,
                         WriteOutcome.Swap _,
                         WriteOutcome.Batch _ ->
+                        throw unknown;
+            };
+        }
+    }
+
+    static LeaseId grant(Supplier<LeaseId> write) {
+        try {
+            return write.get();
+        } catch (OutcomeUnknownException unknown) {
+            return switch (unknown.resolve()) {
+                case WriteOutcome.LeaseGranted(LeaseId id) -> id;
+                case WriteOutcome.NotApplied _ -> throw notApplied(unknown);
+                case WriteOutcome.Written _,
+                        WriteOutcome.PartiallyWritten _,
+                        WriteOutcome.PartiallyDeleted _,
+                        WriteOutcome.Swap _,
+                        WriteOutcome.Batch _,
+                        WriteOutcome.Increment _ ->
                         throw unknown;
             };
         }

@@ -12,7 +12,7 @@ public enum ExitCode {
     USAGE(2, "usage"),
     /** A key was not at the expected version. Nothing was changed. */
     CONFLICT(3, "conflict"),
-    /** The key does not exist. */
+    /** The key does not exist, or the lease has ended. */
     NOT_FOUND(4, "not_found"),
     /**
      * The cluster did not respond within the timeout, or a health check failed. Nothing was

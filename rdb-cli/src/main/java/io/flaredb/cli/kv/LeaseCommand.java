@@ -1,0 +1,193 @@
+package io.flaredb.cli.kv;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.CommandGroup;
+import io.flaredb.cli.command.TtlConverter;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.LeaseEndedException;
+import io.flaredb.client.lease.Lease;
+import io.flaredb.client.lease.LeaseId;
+import io.flaredb.client.lease.LeaseInfo;
+import io.flaredb.client.lease.Leases;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Implements the {@code flaredb lease} commands. */
+@Command(
+        name = "lease",
+        description = "Manage leases, which delete their CAS keys when they end.",
+        subcommands = {
+            LeaseCommand.GrantLease.class,
+            LeaseCommand.KeepAlive.class,
+            LeaseCommand.RevokeLease.class,
+            LeaseCommand.ShowLease.class
+        })
+public final class LeaseCommand extends CommandGroup {
+    private static final String ENDED_HELP = "%nExit code 4: the lease has ended or never existed.";
+
+    record LeaseJson(String id, long ttlMs) {}
+
+    record LeaseInfoJson(
+            boolean found,
+            String id,
+            long ttlMs,
+            long remainingMs,
+            @Nullable String owner,
+            List<Bytes> keys) {}
+
+    record EndedLeaseJson(boolean found, String id) {}
+
+    @Command(
+            name = "grant",
+            description = "Create a lease and print its ID.",
+            footer = {
+                "%nExample:",
+                "  id=$(flaredb lease grant --ttl 10s)",
+                "  flaredb cas put services/a 10.0.0.7 --expect any --lease $id",
+                "  flaredb lease keep-alive $id"
+            })
+    static final class GrantLease extends ClientCommand {
+        @Option(
+                names = "--ttl",
+                required = true,
+                paramLabel = "DURATION",
+                converter = TtlConverter.OfLease.class,
+                description =
+                        "The lease ends if it is not renewed for this long, from 1s to 3650d. Units: ms, s, m, h, d.")
+        private Duration ttl;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            LeaseId id = WriteOutcomeResolver.grant(() -> db.leases().grantUnmanaged(ttl));
+            if (output.isJson()) {
+                output.json(new LeaseJson(id.toString(), ttl.toMillis()));
+            } else {
+                output.line(id.toString());
+            }
+            return ExitCode.OK;
+        }
+    }
+
+    /** A command for one lease. An ended lease is reported as not found. */
+    abstract static class ExistingLeaseCommand extends ClientCommand {
+        @Parameters(
+                paramLabel = "ID",
+                converter = ExpiryOptions.LeaseIdConverter.class,
+                description = "The ID that 'lease grant' printed.")
+        private LeaseId id;
+
+        @Override
+        protected final ExitCode run(FlareDb db, Output output) {
+            try {
+                return run(db.leases(), id, output);
+            } catch (LeaseEndedException e) {
+                throw new CommandException(ExitCode.NOT_FOUND, e.getMessage());
+            }
+        }
+
+        abstract ExitCode run(Leases leases, LeaseId id, Output output);
+    }
+
+    @Command(
+            name = "keep-alive",
+            description = "Renew a lease until this command is stopped.",
+            footer = {
+                "%nPrints the lease's TTL after the first renewal. Stopping the command does not revoke the lease; it then expires after its TTL.",
+                ENDED_HELP,
+                "Exit code 5: the lease could not be renewed in time and may have ended."
+            })
+    static final class KeepAlive extends ExistingLeaseCommand {
+        @Option(names = "--once", description = "Renew the lease once and exit.")
+        private boolean once;
+
+        @Override
+        ExitCode run(Leases leases, LeaseId id, Output output) {
+            if (once) {
+                printTtl(id, leases.renew(id), output);
+                return ExitCode.OK;
+            }
+            Lease lease = leases.keepAlive(id);
+            printTtl(id, lease.ttl(), output);
+            try {
+                while (true) {
+                    CountDownLatch lost = new CountDownLatch(1);
+                    lease.onLost(lost::countDown);
+                    lost.await();
+                    // A lease can outlast a missed renewal, because it expires late during an
+                    // outage.
+                    lease = leases.keepAlive(id);
+                }
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                return ExitCode.OK;
+            }
+        }
+
+        private static void printTtl(LeaseId id, Duration ttl, Output output) {
+            if (output.isJson()) {
+                output.json(new LeaseJson(id.toString(), ttl.toMillis()));
+            } else {
+                output.line("ttl " + ExpiryFormat.seconds(ttl));
+            }
+            output.finish();
+        }
+    }
+
+    @Command(name = "revoke", description = "End a lease and delete its keys.", footer = ENDED_HELP)
+    static final class RevokeLease extends ExistingLeaseCommand {
+        @Override
+        ExitCode run(Leases leases, LeaseId id, Output output) {
+            WriteOutcomeResolver.write(() -> leases.revoke(id));
+            return output.acknowledge("revoked");
+        }
+    }
+
+    @Command(
+            name = "show",
+            description = "Show a lease's TTL, remaining time, owner and keys.",
+            footer = ENDED_HELP)
+    static final class ShowLease extends ExistingLeaseCommand {
+        @Override
+        ExitCode run(Leases leases, LeaseId id, Output output) {
+            Optional<LeaseInfo> found = leases.inspect(id);
+            if (found.isEmpty()) {
+                if (output.isJson()) {
+                    output.json(new EndedLeaseJson(false, id.toString()));
+                } else {
+                    output.diagnostic("not found: lease " + id + " has ended or never existed");
+                }
+                return ExitCode.NOT_FOUND;
+            }
+            LeaseInfo lease = found.get();
+            String owner = lease.owner().isEmpty() ? null : lease.owner();
+            if (output.isJson()) {
+                output.json(
+                        new LeaseInfoJson(
+                                true,
+                                id.toString(),
+                                lease.ttl().toMillis(),
+                                lease.remaining().toMillis(),
+                                owner,
+                                lease.keys()));
+                return ExitCode.OK;
+            }
+            output.line("ttl " + ExpiryFormat.seconds(lease.ttl()));
+            output.line("remaining " + ExpiryFormat.seconds(lease.remaining()));
+            if (owner != null) {
+                output.line("owner " + owner);
+            }
+            lease.keys().forEach(key -> output.line("key " + output.encoded(key)));
+            return ExitCode.OK;
+        }
+    }
+}

@@ -1,0 +1,23 @@
+package io.flaredb.embedded;
+
+import io.flaredb.client.FlareDb;
+import java.nio.file.Path;
+import org.jspecify.annotations.Nullable;
+
+/** Runs the contract of TTLs and leases over gRPC. */
+class RemoteExpiryTest extends ExpiryContract {
+    private @Nullable LocalCluster cluster;
+
+    @Override
+    FlareDb open(Path dataDir) {
+        cluster = LocalCluster.start(dataDir, STORE_OPTIONS);
+        return FlareDb.connect(cluster.placementAddress(), FlareDbContract.OPTIONS);
+    }
+
+    @Override
+    void stopServers() {
+        if (cluster != null) {
+            cluster.close();
+        }
+    }
+}
