@@ -18,6 +18,7 @@ import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
+import io.flaredb.server.history.HistoryBudget;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.recovery.BanDetector;
@@ -30,6 +31,7 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.server.request.KvHandler;
 import io.flaredb.server.stall.StallProbe;
+import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
@@ -72,6 +74,8 @@ public final class StoreNode implements AutoCloseable {
     private final WriteAdmission writeAdmission;
     private final RegionRouter router;
     private final KvHandler handler;
+    private final HistoryBudget historyBudget;
+    private final WatchHandler watches;
     private final PolicyFile policy;
     private final ClusterVersion clusterVersion = new ClusterVersion();
 
@@ -114,6 +118,17 @@ public final class StoreNode implements AutoCloseable {
         this.readPool = new ReadPool(options.readLimits());
         this.writeAdmission = new WriteAdmission(engine);
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);
+        this.historyBudget = new HistoryBudget(options.watchLimits().historyBytes());
+        this.watches =
+                new WatchHandler(
+                        engine,
+                        router,
+                        readPool,
+                        historyBudget,
+                        options.watchLimits(),
+                        options.environment(),
+                        clusterVersion,
+                        onFatal);
         this.handler =
                 new KvHandler(
                         engine,
@@ -209,6 +224,7 @@ public final class StoreNode implements AutoCloseable {
                         incarnation,
                         clusterVersion,
                         policy,
+                        historyBudget,
                         pd,
                         options,
                         this::fail);
@@ -401,6 +417,11 @@ public final class StoreNode implements AutoCloseable {
         return handler;
     }
 
+    /** Returns the handler for watches. */
+    public WatchHandler watches() {
+        return watches;
+    }
+
     /** Returns the router that finds the peer for a request. */
     public RegionRouter router() {
         return router;
@@ -469,6 +490,7 @@ public final class StoreNode implements AutoCloseable {
         if (current != null) {
             current.close();
         }
+        watches.close();
         policy.close();
         engine.close();
         readPool.close();

@@ -3,6 +3,7 @@ package io.flaredb.server;
 import io.flaredb.proto.label.StoreLabels;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.admission.ReadLimits;
+import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.storage.StorageOptions;
 import java.time.Duration;
 import java.util.Map;
@@ -32,6 +33,7 @@ import java.util.function.Consumer;
  *     address. Otherwise the placement driver rejects the new store.
  * @param pdCandidate whether the store's process can also run a member of the placement driver
  * @param readLimits the thread and memory limits for reads
+ * @param watchLimits the limits for watches and their history
  * @param environment the clock, metrics registry and credentials
  */
 public record StoreOptions(
@@ -48,6 +50,7 @@ public record StoreOptions(
         boolean pdCandidate,
         Map<String, String> labels,
         ReadLimits readLimits,
+        WatchLimits watchLimits,
         ServerEnvironment environment) {
 
     public StoreOptions {
@@ -81,6 +84,7 @@ public record StoreOptions(
                 false,
                 Map.of(),
                 ReadLimits.DEFAULT,
+                WatchLimits.DEFAULT,
                 ServerEnvironment.DEFAULT);
     }
 
@@ -136,6 +140,10 @@ public record StoreOptions(
         return with(draft -> draft.readLimits = value);
     }
 
+    public StoreOptions withWatchLimits(WatchLimits value) {
+        return with(draft -> draft.watchLimits = value);
+    }
+
     public StoreOptions withEnvironment(ServerEnvironment value) {
         return with(draft -> draft.environment = value);
     }
@@ -161,6 +169,7 @@ public record StoreOptions(
         private boolean pdCandidate;
         private Map<String, String> labels;
         private ReadLimits readLimits;
+        private WatchLimits watchLimits;
         private ServerEnvironment environment;
 
         Draft(StoreOptions from) {
@@ -177,6 +186,7 @@ public record StoreOptions(
             pdCandidate = from.pdCandidate;
             labels = from.labels;
             readLimits = from.readLimits;
+            watchLimits = from.watchLimits;
             environment = from.environment;
         }
 
@@ -195,6 +205,7 @@ public record StoreOptions(
                     pdCandidate,
                     labels,
                     readLimits,
+                    watchLimits,
                     environment);
         }
     }

@@ -8,6 +8,7 @@ import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.heartbeat.HeartbeatScheduler;
 import io.flaredb.server.heartbeat.HeartbeatTask;
+import io.flaredb.server.history.HistoryBudget;
 import io.flaredb.server.placement.GrpcStoreAdminClient;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.StoreAddressCache;
@@ -59,6 +60,7 @@ record StoreRuntime(
             long incarnation,
             ClusterVersion clusterVersion,
             PolicyFile policy,
+            HistoryBudget historyBudget,
             PdClient pd,
             StoreOptions options,
             Consumer<Throwable> onFatal) {
@@ -97,6 +99,7 @@ record StoreRuntime(
                         engine,
                         self.storeId(),
                         host,
+                        historyBudget,
                         options.environment().clock(),
                         region -> onRegionChanged(region, confChanges, heartbeats),
                         onFatal);

@@ -19,6 +19,7 @@ import io.flaredb.server.proxy.KvProxy;
 import io.flaredb.server.rpc.KvService;
 import io.flaredb.server.rpc.RegionService;
 import io.flaredb.server.rpc.StoreService;
+import io.flaredb.server.rpc.WatchService;
 import io.grpc.BindableService;
 import io.grpc.ServerInterceptors;
 import java.nio.file.Path;
@@ -103,6 +104,7 @@ public final class StoreServer implements AutoCloseable {
         kvService = new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
         List<BindableService> services = new ArrayList<>(otherServices);
         services.add(checkingTargetHost(kvService, requested.advertised()));
+        services.add(checkingTargetHost(new WatchService(node.watches()), requested.advertised()));
         try {
             // Listen before joining, because the store registers its actual port. Until it has
             // joined, the node has no regions to serve.

@@ -37,6 +37,7 @@ public final class ServerCommand extends DaemonCommand {
     @Mixin private LabelsOption labels;
 
     @Mixin private StorageFlags storageFlags;
+    @Mixin private WatchFlags watchFlags;
 
     @Option(
             names = "--initial-replicas",
@@ -86,6 +87,7 @@ public final class ServerCommand extends DaemonCommand {
                         StoreOptions.defaults()
                                 .withEnvironment(serverEnvironment(DescriptorBudget.Servers.STORE))
                                 .withStorage(storageFlags.storage())
+                                .withWatchLimits(watchFlags.limits())
                                 .withJoinTimeout(joinTimeout)
                                 .withAllowDataLoss(dataLoss.isAllowed())
                                 .withInitialRegions(

@@ -11,6 +11,7 @@ import io.flaredb.cli.daemon.ReplicationOptions;
 import io.flaredb.cli.daemon.ServerCommand;
 import io.flaredb.cli.daemon.StorageFlags;
 import io.flaredb.cli.daemon.StoreDownTimeOption;
+import io.flaredb.cli.daemon.WatchFlags;
 import io.flaredb.cli.node.InitClient;
 import io.flaredb.cli.node.InitCommand;
 import io.flaredb.cli.output.CliEnvironment;
@@ -80,6 +81,7 @@ public final class DevCommand extends DaemonCommand {
     @Mixin private AddressOptions addressOptions;
 
     @Mixin private StorageFlags storageFlags;
+    @Mixin private WatchFlags watchFlags;
     @Mixin private InitialRegionsOption initialRegions;
     @Mixin private ReplicationOptions replication;
 
@@ -126,6 +128,7 @@ public final class DevCommand extends DaemonCommand {
                         StoreOptions.defaults()
                                 .withEnvironment(environment)
                                 .withStorage(storageFlags.storage())
+                                .withWatchLimits(watchFlags.limits())
                                 .withAllowDataLoss(true) // no other replica could restore the data
                                 .withInitialRegions(
                                         new InitialRegions(1, initialRegions.splitKeys())));
@@ -250,6 +253,7 @@ public final class DevCommand extends DaemonCommand {
                         .collect(Collectors.joining(",", "--join=", "")));
         arguments.add("--replace"); // lets a user try the loss of a disk by deleting a directory
         arguments.addAll(storageFlags.arguments());
+        arguments.addAll(watchFlags.arguments());
         arguments.addAll(storeDownTime.arguments());
 
         arguments.addAll(replication.arguments());

@@ -11,6 +11,7 @@ import io.flaredb.cli.daemon.LabelsOption;
 import io.flaredb.cli.daemon.ReplicationOptions;
 import io.flaredb.cli.daemon.StorageFlags;
 import io.flaredb.cli.daemon.StoreDownTimeOption;
+import io.flaredb.cli.daemon.WatchFlags;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.pd.PdOptions;
@@ -55,6 +56,7 @@ public final class NodeCommand extends DaemonCommand {
     @Mixin private LabelsOption labels;
     @Mixin private StoreDownTimeOption storeDownTime;
     @Mixin private StorageFlags storageFlags;
+    @Mixin private WatchFlags watchFlags;
     @Mixin private ReplicationOptions replication;
 
     @Option(
@@ -89,6 +91,7 @@ public final class NodeCommand extends DaemonCommand {
                 StoreOptions.defaults()
                         .withEnvironment(environment)
                         .withStorage(storageFlags.storage())
+                        .withWatchLimits(watchFlags.limits())
                         .withAllowDataLoss(dataLoss.isAllowed())
                         .withAllowReplacement(replace)
                         .withInitialRegions(FALLBACK_REGIONS);

@@ -52,7 +52,8 @@ public final class ApplyBatch implements AutoCloseable {
         this.sessions = sessions;
         this.observer = observer;
         this.executor =
-                new CommandExecutor(storage, region, range, observer == null ? null : changes);
+                new CommandExecutor(
+                        storage, region, range, observer != null && isWatched() ? changes : null);
     }
 
     /**
@@ -120,6 +121,15 @@ public final class ApplyBatch implements AutoCloseable {
                 .forEach(each -> executor.expireIfAttached(index, each.key(), each.leaseId()));
     }
 
+    /** Executes {@link RaftCommand.MarkWatched}. Changes are collected from the next batch on. */
+    void markWatched() {
+        storage.raise(RegionVariable.WATCHED, 1);
+    }
+
+    private boolean isWatched() {
+        return storage.variable(RegionVariable.WATCHED) != 0;
+    }
+
     /** Executes {@link RaftCommand.RaiseVersionBase}. */
     void raiseVersionBase(long base) {
         storage.raiseVersionBase(base);
@@ -169,8 +179,8 @@ public final class ApplyBatch implements AutoCloseable {
             delta.committed();
         }
         notifyExpiryObservers();
-        if (observer != null && !changes.isEmpty()) {
-            observer.onApplied(Collections.unmodifiableList(changes));
+        if (observer != null && isWatched()) {
+            observer.onApplied(storage.applyState(), Collections.unmodifiableList(changes));
         }
     }
 

@@ -1,9 +1,11 @@
 package io.flaredb.kv.apply;
 
+import io.flaredb.storage.meta.ApplyState;
 import java.util.List;
 
 /**
- * Receives the changes that a {@link KvStateMachine} applies, in log order, on every replica.
+ * Receives the changes to CAS keys that a {@link KvStateMachine} applies once its region is marked
+ * as watched. Every replica reports the same changes in the same order.
  *
  * <p>Duplicate requests, conflicts and rejected writes cause no changes. Entries that are replayed
  * after a crash are reported again, with the same log index. Data that arrives in a snapshot is not
@@ -12,11 +14,12 @@ import java.util.List;
 @FunctionalInterface
 public interface ApplyObserver {
     /**
-     * Called on the apply thread, after the changes are visible to readers and before their results
-     * are returned. It must not block. An exception fails the replica.
+     * Reports a committed batch, starting with the one that marks the region. Called on the apply
+     * thread, after the changes are visible to readers and before their results are returned. It
+     * must not block. An exception fails the replica.
      *
-     * @param changes the changes of one committed batch; never empty. The observer may keep the
-     *     list
+     * @param state the region's state after the batch
+     * @param changes in log order; may be empty. The observer may keep the list
      */
-    void onApplied(List<KvChange> changes);
+    void onApplied(ApplyState state, List<KvChange> changes);
 }

@@ -15,6 +15,7 @@ import io.flaredb.storage.engine.StorageBatch;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.OptionalLong;
+import java.util.SortedMap;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -31,7 +32,7 @@ final class CommandExecutor {
     private final @Nullable List<KvChange> changes;
 
     /**
-     * @param changes receives the changes in order; null if there is no observer
+     * @param changes receives the changes in order; null if they are not needed
      */
     CommandExecutor(
             StorageBatch batch,
@@ -53,29 +54,23 @@ final class CommandExecutor {
         return switch (command) {
             case Command.RawPut(Bytes key, Bytes value) -> {
                 batch.put(key, value);
-                emitPut(index, KvChange.Space.RAW, key, 0, value);
                 yield WRITTEN;
             }
             case Command.RawDelete(Bytes key) -> {
                 batch.delete(key);
-                emitDelete(index, KvChange.Space.RAW, key, 0);
                 yield WRITTEN;
             }
             case Command.RawPutAll(List<RawEntry> entries) -> {
                 batch.putAll(entries);
-                for (RawEntry entry : entries) {
-                    emitPut(index, KvChange.Space.RAW, entry.key(), 0, entry.value());
-                }
                 yield WRITTEN;
             }
             case Command.RawDeleteRange(KeyRange range) -> {
                 batch.deleteRange(checkInRegion(range));
-                emitDeleteRange(index, KvChange.Space.RAW, range);
                 yield WRITTEN;
             }
             case Command.CasPut(Bytes key, Bytes value, ExpiryChange expiry) -> {
                 long version = batch.putVersioned(key, value, expiry);
-                emitPut(index, KvChange.Space.CAS, key, version, value);
+                emitPut(index, key, version, value);
                 yield new CommandResult.Swapped(version);
             }
             case Command.CasIncrement(Bytes key, long delta, ExpiryChange expiry) ->
@@ -87,21 +82,21 @@ final class CommandExecutor {
                             ExpiryChange expiry) -> {
                 CasOutcome outcome = batch.compareAndSwap(key, expected, value, expiry);
                 if (outcome instanceof CasOutcome.Swapped(long version)) {
-                    emitPut(index, KvChange.Space.CAS, key, version, value);
+                    emitPut(index, key, version, value);
                 }
                 yield toResult(outcome);
             }
             case Command.CompareAndDelete(Bytes key, long expected) -> {
                 CasOutcome outcome = batch.compareAndDelete(key, expected);
                 if (outcome instanceof CasOutcome.Swapped && expected != 0) {
-                    emitDelete(index, KvChange.Space.CAS, key, expected);
+                    emitDelete(index, key, expected);
                 }
                 yield toResult(outcome);
             }
             case Command.CasBatch(List<CasStep> steps) -> executeCasBatch(index, steps);
             case Command.CasDeleteRange(KeyRange range) -> {
-                batch.deleteRangeVersioned(checkInRegion(range));
-                emitDeleteRange(index, KvChange.Space.CAS, range);
+                emitDeleteRange(index, checkInRegion(range));
+                batch.deleteRangeVersioned(range);
                 yield WRITTEN;
             }
             case Command.RejectEndedLease(Bytes leaseId) -> new CommandResult.LeaseEnded(leaseId);
@@ -120,7 +115,7 @@ final class CommandExecutor {
 
     private void emitExpire(long index, Bytes key, long version) {
         if (changes != null && version != 0) {
-            changes.add(new KvChange.Expire(region, index, key, version));
+            changes.add(new KvChange.Expire(index, key, version));
         }
     }
 
@@ -142,7 +137,7 @@ final class CommandExecutor {
         }
         Bytes value = Bytes.utf8(Long.toString(sum));
         long version = batch.putVersioned(key, value, expiry);
-        emitPut(index, KvChange.Space.CAS, key, version, value);
+        emitPut(index, key, version, value);
         return new CommandResult.Incremented(version, sum);
     }
 
@@ -170,15 +165,10 @@ final class CommandExecutor {
         for (int i = 0; i < steps.size(); i++) {
             switch (steps.get(i)) {
                 case CasStep.Write write ->
-                        emitPut(
-                                index,
-                                KvChange.Space.CAS,
-                                write.key(),
-                                outcome.versions().get(i),
-                                write.value());
+                        emitPut(index, write.key(), outcome.versions().get(i), write.value());
                 case CasStep.Delete(Bytes key, long version) -> {
                     if (version != 0) {
-                        emitDelete(index, KvChange.Space.CAS, key, version);
+                        emitDelete(index, key, version);
                     }
                 }
                 case CasStep.Check _ -> {}
@@ -205,21 +195,28 @@ final class CommandExecutor {
         };
     }
 
-    private void emitPut(long index, KvChange.Space space, Bytes key, long version, Bytes value) {
+    private void emitPut(long index, Bytes key, long version, Bytes value) {
         if (changes != null) {
-            changes.add(new KvChange.Put(region, index, space, key, version, value));
+            changes.add(new KvChange.Put(index, key, version, value));
         }
     }
 
-    private void emitDelete(long index, KvChange.Space space, Bytes key, long version) {
+    private void emitDelete(long index, Bytes key, long version) {
         if (changes != null) {
-            changes.add(new KvChange.Delete(region, index, space, key, version));
+            changes.add(new KvChange.Delete(index, key, version));
         }
     }
 
-    private void emitDeleteRange(long index, KvChange.Space space, KeyRange range) {
-        if (changes != null && !range.isEmpty()) {
-            changes.add(new KvChange.DeleteRange(region, index, space, range));
+    /** Must precede the deletion, because it reads the keys. */
+    private void emitDeleteRange(long index, KeyRange range) {
+        if (changes == null) {
+            return;
+        }
+        SortedMap<Bytes, Long> versions = batch.listVersions(range);
+        if (versions == null) {
+            changes.add(new KvChange.DeleteRange(index, range));
+        } else {
+            versions.forEach((key, version) -> emitDelete(index, key, version));
         }
     }
 }

@@ -184,6 +184,13 @@ public final class KvStateMachine {
                         batch.beginEntry(entry.index()).expire(expire);
                         results.add(DONE);
                     }
+                    case RaftCommand.MarkWatched _ -> {
+                        batch.beginEntry(entry.index()).markWatched();
+                        results.add(DONE);
+                        // Every replica must report the changes from the next entry on.
+                        batch.commit();
+                        return;
+                    }
                     case RaftCommand.RenewVersions(var keys) -> {
                         results.add(renewVersions(batch.beginEntry(entry.index()), keys));
                         // The entry is small, but the values that it rewrites may be large.

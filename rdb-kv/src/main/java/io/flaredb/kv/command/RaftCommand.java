@@ -26,6 +26,7 @@ public sealed interface RaftCommand {
                     ExpireSessions _,
                     UpdateRegion _,
                     ComputeHash _,
+                    MarkWatched _,
                     RaiseVersionBase _,
                     RenewVersions _,
                     ExpireAllSessions _ ->
@@ -56,6 +57,7 @@ public sealed interface RaftCommand {
                     ExpireSessions _,
                     UpdateRegion _,
                     ComputeHash _,
+                    MarkWatched _,
                     RaiseVersionBase _,
                     RenewVersions _,
                     ExpireAllSessions _ ->
@@ -129,6 +131,9 @@ public sealed interface RaftCommand {
      * @param descriptor the serialized region, which is opaque to the state machine
      */
     record UpdateRegion(Bytes descriptor) implements RaftCommand {}
+
+    /** Makes every replica report the changes of all later entries, for watchers. Idempotent. */
+    record MarkWatched() implements RaftCommand {}
 
     /** Makes every replica compute a checksum of the region at this log index. */
     record ComputeHash(long checkId) implements RaftCommand {}

@@ -28,6 +28,7 @@ import java.util.function.Function;
  * expire            [u8 25][u32 count] count x [u16 key size][key]; cluster version 3
  * expire attached   [u8 26][u32 count] count x [u16 key size][key][lease ID]; cluster version 3
  * stamped           [u8 32][u64 region time ms][any other entry]; cluster version 3
+ * mark watched      [u8 44]; cluster version 3
  *
  * request id        [u64 client id][u64 session start ms][u64 sequence][u64 lowest in flight]
  * </pre>
@@ -51,6 +52,7 @@ public final class RaftCommandCodec {
     private static final byte EXPIRE = 25;
     private static final byte EXPIRE_ATTACHED = 26;
     private static final byte STAMPED = 32;
+    private static final byte MARK_WATCHED = 44;
 
     /** The tag, the request ID and the time. */
     private static final int SESSION_HEADER_BYTES = 1 + 4 * Long.BYTES + Long.BYTES;
@@ -80,7 +82,7 @@ public final class RaftCommandCodec {
                 }
                 yield size;
             }
-            case RaftCommand.Tick _ -> 1;
+            case RaftCommand.Tick _, RaftCommand.MarkWatched _ -> 1;
             case RaftCommand.Expire(var keys) -> 1 + keysSize(keys);
             case RaftCommand.ExpireAttached(var attachments) ->
                     1
@@ -128,6 +130,7 @@ public final class RaftCommandCodec {
                     out.put(RAISE_VERSION_BASE).putLong(base);
             case RaftCommand.RenewVersions(var keys) -> putKeys(out.put(RENEW_VERSIONS), keys);
             case RaftCommand.Tick _ -> out.put(TICK);
+            case RaftCommand.MarkWatched _ -> out.put(MARK_WATCHED);
             case RaftCommand.Expire(var keys) -> putKeys(out.put(EXPIRE), keys);
             case RaftCommand.ExpireAttached(var attachments) -> {
                 out.put(EXPIRE_ATTACHED).putInt(attachments.size());
@@ -209,6 +212,7 @@ public final class RaftCommandCodec {
                     new RaftCommand.RenewVersions(
                             getList(in, RaftCommand.RenewVersions.MAX_KEYS, CommandCodec::getKey));
             case TICK -> new RaftCommand.Tick();
+            case MARK_WATCHED -> new RaftCommand.MarkWatched();
             case EXPIRE ->
                     new RaftCommand.Expire(
                             getList(in, RaftCommand.Expire.MAX_KEYS, CommandCodec::getKey));

@@ -16,6 +16,7 @@ import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.CasValue;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -25,8 +26,6 @@ final class KvStateMachineTest extends StateMachineFixture {
     private static final Bytes A = Bytes.utf8("a");
     private static final Bytes B = Bytes.utf8("b");
     private static final Bytes VALUE = Bytes.utf8("v");
-    private static final KvChange.Space RAW = KvChange.Space.RAW;
-    private static final KvChange.Space CAS = KvChange.Space.CAS;
 
     private final RecordingAdmin admin = new RecordingAdmin();
     private final List<KvChange> changes = new ArrayList<>();
@@ -40,9 +39,8 @@ final class KvStateMachineTest extends StateMachineFixture {
                         engine.replicas(),
                         REGION,
                         RANGE,
-                        applied -> {
-                            assertThat(engine.appliedIndex(REGION))
-                                    .isGreaterThanOrEqualTo(applied.getLast().logIndex());
+                        (state, applied) -> {
+                            assertThat(engine.applyState(REGION)).isEqualTo(state);
                             changes.addAll(applied);
                         });
     }
@@ -65,8 +63,9 @@ final class KvStateMachineTest extends StateMachineFixture {
     }
 
     @Test
-    void reportsEveryChangeInLogOrder() {
+    void reportsEveryCasChangeInLogOrder() {
         run(
+                new RaftCommand.MarkWatched(),
                 write(new Command.RawPut(A, VALUE)),
                 new RaftCommand.Batch(
                         List.of(
@@ -86,22 +85,72 @@ final class KvStateMachineTest extends StateMachineFixture {
 
         assertThat(changes)
                 .containsExactly(
-                        new KvChange.Put(REGION, 1, RAW, A, 0, VALUE),
-                        new KvChange.Put(REGION, 2, CAS, A, 1, VALUE),
-                        new KvChange.Put(REGION, 2, CAS, A, 2, B),
-                        new KvChange.Delete(REGION, 2, RAW, A, 0),
-                        new KvChange.Put(REGION, 3, RAW, B, 0, VALUE),
-                        new KvChange.Put(REGION, 3, RAW, A, 0, B),
-                        new KvChange.Delete(REGION, 4, CAS, A, 2),
-                        new KvChange.Put(REGION, 4, CAS, B, 1, VALUE),
-                        new KvChange.Delete(REGION, 5, CAS, B, 1),
-                        new KvChange.DeleteRange(REGION, 6, RAW, RANGE),
-                        new KvChange.DeleteRange(REGION, 7, CAS, RANGE));
+                        new KvChange.Put(3, A, 1, VALUE),
+                        new KvChange.Put(3, A, 2, B),
+                        new KvChange.Delete(5, A, 2),
+                        new KvChange.Put(5, B, 1, VALUE),
+                        new KvChange.Delete(6, B, 1));
+    }
+
+    @Test
+    void reportsChangesOnlyAfterTheRegionIsMarkedAndAlsoAfterARestart() {
+        Command put = new Command.CasPut(A, VALUE);
+        run(write(put), new RaftCommand.MarkWatched(), write(put));
+        reopen();
+        createMachine();
+        run(write(put));
+
+        assertThat(changes)
+                .containsExactly(
+                        new KvChange.Put(3, A, 2, VALUE), new KvChange.Put(4, A, 3, VALUE));
+    }
+
+    @Test
+    void reportsARangeDeletionKeyByKeyIncludingUncommittedWrites() {
+        Bytes c = Bytes.utf8("c");
+        Bytes d = Bytes.utf8("d");
+        Bytes e = Bytes.utf8("e");
+        run(new RaftCommand.MarkWatched());
+        Stream.of(A, B, c, e).forEach(key -> run(write(new Command.CasPut(key, VALUE))));
+
+        run(
+                write(new Command.CasPut(A, VALUE)),
+                write(new Command.CasPut(d, VALUE)),
+                write(new Command.CompareAndDelete(B, 1)),
+                write(new Command.CasDeleteRange(new KeyRange(c, d))),
+                write(new Command.CasDeleteRange(RANGE)),
+                write(new Command.CasDeleteRange(RANGE)));
+
+        assertThat(changes)
+                .endsWith(
+                        new KvChange.Delete(8, B, 1),
+                        new KvChange.Delete(9, c, 1),
+                        new KvChange.Delete(10, A, 2),
+                        new KvChange.Delete(10, d, 1),
+                        new KvChange.Delete(10, e, 1));
+    }
+
+    @Test
+    void reportsOnlyTheRangeIfItsDeletionRemovesMoreThanTenThousandKeys() {
+        RaftCommand[] puts =
+                IntStream.range(0, 10_000)
+                        .mapToObj(i -> write(new Command.CasPut(Bytes.utf8("b" + i), VALUE)))
+                        .toArray(RaftCommand[]::new);
+        run(new RaftCommand.MarkWatched());
+        run(puts);
+        changes.clear();
+        run(write(new Command.CasDeleteRange(RANGE)));
+        assertThat(changes).hasSize(10_000);
+
+        run(puts);
+        changes.clear();
+        run(write(new Command.CasPut(A, VALUE)), write(new Command.CasDeleteRange(RANGE)));
+        assertThat(changes).hasSize(2).endsWith(new KvChange.DeleteRange(index, RANGE));
     }
 
     @Test
     void reportsNothingForDuplicatesConflictsAndRejectedWrites() {
-        run(idempotent(1, new Command.CasPut(A, VALUE)));
+        run(new RaftCommand.MarkWatched(), idempotent(1, new Command.CasPut(A, VALUE)));
         changes.clear();
 
         run(
@@ -123,8 +172,9 @@ final class KvStateMachineTest extends StateMachineFixture {
 
     @Test
     void reportsNothingForABatchThatIsNotCommitted() {
+        run(new RaftCommand.MarkWatched());
         try (ApplyBatch batch = machine.newBatch()) {
-            batch.beginEntry(1).apply(new Command.RawPut(A, VALUE));
+            batch.beginEntry(2).apply(new Command.CasPut(A, VALUE));
         }
 
         assertThat(changes).isEmpty();

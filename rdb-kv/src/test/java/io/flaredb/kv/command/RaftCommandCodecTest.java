@@ -68,6 +68,7 @@ class RaftCommandCodecTest {
                                         new ClientRequestId(5, 0, 1, 0, 9), -1))),
                 new RaftCommand.ExpireSessions(1_700_000_000_000L),
                 new RaftCommand.RaiseVersionBase(-2),
+                new RaftCommand.MarkWatched(),
                 new RaftCommand.RenewVersions(List.of(KEY, Bytes.utf8("other"))),
                 new RaftCommand.ExpireAllSessions(1_700_000_000_000L),
                 new RaftCommand.UpdateRegion(Bytes.utf8("region")),

@@ -185,6 +185,7 @@ public final class RegionRecoverer {
                     RaftCommand.ExpireSessions _,
                     RaftCommand.ExpireAllSessions _,
                     RaftCommand.RaiseVersionBase _,
+                    RaftCommand.MarkWatched _,
                     RaftCommand.UpdateRegion _,
                     RaftCommand.ComputeHash _ ->
                     Stream.empty();

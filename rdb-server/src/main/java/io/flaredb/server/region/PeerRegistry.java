@@ -15,6 +15,7 @@ import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.apply.ChecksumWorker;
 import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.server.clock.ElapsedClock;
+import io.flaredb.server.history.HistoryBudget;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
@@ -52,6 +53,7 @@ public final class PeerRegistry {
     private final StorageEngine engine;
     private final long storeId;
     private final RaftHost host;
+    private final HistoryBudget historyBudget;
     private final Consumer<RegionPeer> onChange;
     private final Consumer<Throwable> onFatal;
     private final ChecksumWorker checksumWorker;
@@ -86,6 +88,7 @@ public final class PeerRegistry {
             StorageEngine engine,
             long storeId,
             RaftHost host,
+            HistoryBudget historyBudget,
             TimeSource clock,
             Consumer<RegionPeer> onChange,
             Consumer<Throwable> onFatal) {
@@ -94,6 +97,7 @@ public final class PeerRegistry {
         this.engine = engine;
         this.storeId = storeId;
         this.host = host;
+        this.historyBudget = historyBudget;
         this.onChange = onChange;
         this.onFatal = onFatal;
         this.checksumWorker = new ChecksumWorker(engine, onFatal);
@@ -115,7 +119,7 @@ public final class PeerRegistry {
     }
 
     private RegionPeer peer(Region descriptor, Peer self) {
-        return new RegionPeer(engine, descriptor, self, proposalLimiter, elapsed);
+        return new RegionPeer(engine, descriptor, self, proposalLimiter, elapsed, historyBudget);
     }
 
     /** Returns all replicas. */
@@ -376,6 +380,7 @@ public final class PeerRegistry {
                         peer.checksums(),
                         checksumWorker,
                         peer.clock());
+        peer.history().restartAt(engine.applyState(peer.id()));
         peers.put(peer.id(), peer);
         RaftGroup<ApplyResult> group = host.start(peer.id(), peer.self().getId(), initial, machine);
         peer.onStarted(group, () -> runAsync("region-removal", () -> onRemoved(peer)));

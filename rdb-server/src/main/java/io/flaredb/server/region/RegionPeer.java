@@ -19,6 +19,8 @@ import io.flaredb.server.apply.ChecksumResults;
 import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.clock.RegionClock;
+import io.flaredb.server.history.ChangeHistory;
+import io.flaredb.server.history.HistoryBudget;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;
@@ -48,6 +50,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private final RegionId id;
     private final KeyRange range;
     private final Peer self;
+    private final ChangeHistory history;
     private final KvStateMachine stateMachine;
     private final ChecksumResults checksums = new ChecksumResults();
     private final List<Waiter> waiters = new CopyOnWriteArrayList<>();
@@ -80,19 +83,22 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * @param self the peer on this store
      * @param limiter shared by all regions of the store
      * @param elapsed shared by all regions of the store
+     * @param historyBudget shared by all regions of the store
      */
     RegionPeer(
             StorageEngine engine,
             Region descriptor,
             Peer self,
             ProposalLimiter limiter,
-            ElapsedClock elapsed) {
+            ElapsedClock elapsed,
+            HistoryBudget historyBudget) {
         this.engine = engine;
         this.descriptor = descriptor;
         this.id = new RegionId(descriptor.getId());
         this.range = rangeOf(descriptor);
         this.self = self;
-        this.stateMachine = new KvStateMachine(engine.replicas(), id, range, null);
+        this.history = new ChangeHistory(historyBudget);
+        this.stateMachine = new KvStateMachine(engine.replicas(), id, range, history);
         this.clock = new RegionClock(elapsed, 0);
         this.proposals = new ProposalBatcher(this::proposeToGroup, limiter);
     }
@@ -142,6 +148,11 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     /** Returns this replica's estimate of the region time. */
     public RegionClock clock() {
         return clock;
+    }
+
+    /** Returns the changes that this replica has applied recently, if the region is watched. */
+    public ChangeHistory history() {
+        return history;
     }
 
     public Region descriptor() {
@@ -378,6 +389,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         if (running != null) {
             running.close();
         }
+        history.close();
     }
 
     /**
@@ -531,6 +543,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     @Override
     public void installDescriptor(byte[] encoded) {
         snapshotInstallCount.incrementAndGet();
+        history.restartAt(engine.applyState(id));
         Region next = parse(id, encoded);
         if (Long.compareUnsigned(
                         next.getEpoch().getConfVersion(), descriptor.getEpoch().getConfVersion())

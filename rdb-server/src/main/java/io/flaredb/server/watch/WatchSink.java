@@ -26,8 +26,7 @@ public interface WatchSink {
 
     /**
      * Ends a stalled stream and discards its unsent responses, because the store needs their
-     * memory. The client may resume from the last position that it has received. This call can
-     * follow {@link #complete} or {@link #fail}.
+     * memory. The client may resume from the last position that it has received.
      */
     void reset();
 }

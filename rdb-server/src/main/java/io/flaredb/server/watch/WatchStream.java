@@ -7,8 +7,7 @@ public interface WatchStream {
 
     /**
      * Ends the watch and releases its resources. The transport must call it when the client has
-     * cancelled, and also when a stream that the store has ended is closed. The sink may still
-     * receive calls for a short time. Idempotent.
+     * cancelled. The sink may still receive calls for a short time. Idempotent.
      */
     void cancel();
 }

@@ -13,6 +13,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.clock.ElapsedClock;
+import io.flaredb.server.history.HistoryBudget;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
@@ -50,7 +51,8 @@ class RegionPeerTest {
                         FROM_B_TO_D,
                         FROM_B_TO_D.getPeers(0),
                         new ProposalLimiter(Runnable::run),
-                        new ElapsedClock(TimeSource.SYSTEM));
+                        new ElapsedClock(TimeSource.SYSTEM),
+                        new HistoryBudget(1));
     }
 
     @AfterEach

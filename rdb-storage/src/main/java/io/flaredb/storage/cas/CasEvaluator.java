@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Set;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -48,6 +49,15 @@ public final class CasEvaluator {
 
         /** Returns the key's version and value, or null if the key is absent. */
         @Nullable CasValue getVersioned(Bytes key);
+
+        /** Visits the keys of a range until the visitor returns false. */
+        void visitVersions(KeyRange range, VersionVisitor visitor);
+    }
+
+    /** Receives a key with its version and the size of its stored record. */
+    public interface VersionVisitor {
+        /** Returns whether to continue. */
+        boolean visit(Bytes key, long version, int storedSize);
     }
 
     private final CommittedState committed;
@@ -156,15 +166,44 @@ public final class CasEvaluator {
         return new CasBatchOutcome(true, next);
     }
 
-    /** Deletes every key in a range without reading any. The range must not be empty. */
-    public void deleteRange(KeyRange range) {
-        // Batches without range deletions keep the faster hash map.
+    /**
+     * Returns the versions of the keys in a range after the writes so far, or null if the range is
+     * too large to list. The range must not be empty.
+     */
+    public @Nullable SortedMap<Bytes, Long> listVersions(KeyRange range) {
+        VersionListing listing = new VersionListing();
+        sortWritten()
+                .subMap(range.startInclusive(), KeyRangeSet.endOf(range))
+                .forEach((key, record) -> {
+                    if (record != null) {
+                        int size = CasRecord.headerSize(record.expiry()) + record.value().size();
+                        listing.add(key, record.version(), size);
+                    }
+                });
+        for (KeyRange gap : deletedRanges.gapsIn(range)) {
+            if (listing.isWithinLimits()) {
+                committed.visitVersions(
+                        gap,
+                        (key, version, size) ->
+                                written.containsKey(key) || listing.add(key, version, size));
+            }
+        }
+        return listing.result();
+    }
+
+    /** Batches without range deletions keep the faster hash map. */
+    private NavigableMap<Bytes, @Nullable CasValue> sortWritten() {
         NavigableMap<Bytes, @Nullable CasValue> sorted =
                 written instanceof NavigableMap<Bytes, @Nullable CasValue> already
                         ? already
                         : new TreeMap<Bytes, @Nullable CasValue>(written);
-        sorted.subMap(range.startInclusive(), KeyRangeSet.endOf(range)).clear();
         written = sorted;
+        return sorted;
+    }
+
+    /** Deletes every key in a range without reading any. The range must not be empty. */
+    public void deleteRange(KeyRange range) {
+        sortWritten().subMap(range.startInclusive(), KeyRangeSet.endOf(range)).clear();
         deletedRanges.add(range);
         expiryUpdates.add(new ExpiryUpdate.RangeDeleted(range));
         versionFloor = maxUnsigned(versionFloor, highestVersion);

@@ -6,6 +6,7 @@ import io.flaredb.storage.BatchPage;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.CountPage;
 import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.RegionId;
 import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.cache.RowCache;
 import io.flaredb.storage.cas.CasEntry;
@@ -13,6 +14,7 @@ import io.flaredb.storage.cas.CasEvaluator;
 import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.rocks.RangeCursor;
@@ -61,6 +63,22 @@ final class KvReader implements CasEvaluator.CommittedState {
     public CasHeader header(Bytes key) {
         byte[] prefix = read(ColumnFamily.CAS, key, CasRecord.MAX_HEADER_BYTES, RocksStore::get);
         return prefix == null ? CasHeader.ABSENT : CasRecord.header(key, prefix);
+    }
+
+    @Override
+    public void visitVersions(KeyRange range, CasEvaluator.VersionVisitor visitor) {
+        handle.<@Nullable Void>use(store -> {
+            try (RangeCursor cursor = store.cursor(ColumnFamily.CAS, range, false)) {
+                boolean wanted = true;
+                while (wanted && cursor.next()) {
+                    Bytes key = Bytes.wrap(cursor.key());
+                    int size = cursor.valueSize();
+                    long version = CasRecord.header(key, casHeader(key, cursor, size)).version();
+                    wanted = visitor.visit(key, version, size);
+                }
+            }
+            return null;
+        });
     }
 
     @Nullable Bytes getLease(Bytes leaseId) {
@@ -128,7 +146,24 @@ final class KvReader implements CasEvaluator.CommittedState {
     }
 
     <E> ScanPage<E> scan(ColumnFamily family, RangeScan scan, BiFunction<Bytes, byte[], E> decode) {
-        return handle.use(store -> scan(store, family, scan, decode));
+        return handle.use(store ->
+                scan(store.cursor(family, scan.range(), scan.reverse()), family, scan, decode));
+    }
+
+    AppliedPage scanVersioned(RegionId region, RangeScan scan) {
+        return handle.use(store -> {
+            Snapshot snapshot = store.snapshot();
+            try (ReadOptions options = new ReadOptions().setSnapshot(snapshot)) {
+                long applied = RegionMetadata.readApplyState(store, options, region).appliedIndex();
+                var cursor =
+                        new RangeCursor(
+                                store, ColumnFamily.CAS, scan.range(), options, scan.reverse());
+                return new AppliedPage(
+                        scan(cursor, ColumnFamily.CAS, scan, KvReader::casEntry), applied);
+            } finally {
+                store.release(snapshot);
+            }
+        });
     }
 
     /** Returns the part of the cursor's CAS record that precedes the value. */
@@ -137,8 +172,9 @@ final class KvReader implements CasEvaluator.CommittedState {
         return Arrays.copyOf(prefix, CasRecord.headerSize(CasRecord.header(key, prefix).expiry()));
     }
 
+    /** Reads a page from a cursor and closes it. */
     private static <E> ScanPage<E> scan(
-            RocksStore store,
+            RangeCursor cursor,
             ColumnFamily family,
             RangeScan scan,
             BiFunction<Bytes, byte[], E> decode) {
@@ -146,7 +182,7 @@ final class KvReader implements CasEvaluator.CommittedState {
         long returnedBytes = 0;
         long skippedBytes = 0;
         Bytes lastKey = null;
-        try (RangeCursor cursor = store.cursor(family, scan.range(), scan.reverse())) {
+        try (cursor) {
             while (cursor.next()) {
                 Bytes key = Bytes.wrap(cursor.key());
                 Bytes resumeKey = scan.reverse() ? lastKey : key;

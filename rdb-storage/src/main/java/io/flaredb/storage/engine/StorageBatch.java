@@ -24,9 +24,11 @@ import io.flaredb.storage.meta.RegionVariable;
 import io.flaredb.storage.mutation.Mutation;
 import io.flaredb.storage.mutation.RangeDeletion;
 import io.flaredb.storage.mutation.WriteSet;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.SortedMap;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -236,6 +238,20 @@ public final class StorageBatch implements AutoCloseable {
             }
         }
         return cas.compareAndSwapAll(steps);
+    }
+
+    /**
+     * Returns the versions of the CAS keys in a range, including the writes of this batch. Returns
+     * null if the range has more than 10,000 keys, 4 MiB of keys or 64 MiB of records.
+     */
+    public @Nullable SortedMap<Bytes, Long> listVersions(KeyRange range) {
+        checkRange(range);
+        return range.isEmpty() ? Collections.emptySortedMap() : cas.listVersions(range);
+    }
+
+    /** Returns the region's apply state, including the changes of this batch. */
+    public ApplyState applyState() {
+        return cas.applyState(appliedIndex);
     }
 
     /**

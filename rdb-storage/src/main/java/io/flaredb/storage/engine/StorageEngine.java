@@ -370,6 +370,13 @@ public final class StorageEngine implements AutoCloseable {
         return reader.scanVersioned(scan);
     }
 
+    /**
+     * Reads one page of a region's CAS entries, and its applied index at the same point in time.
+     */
+    public AppliedPage scanVersioned(RegionId region, RangeScan scan) {
+        return reader.scanVersioned(region, scan);
+    }
+
     /** Reads one page of CAS entries in ascending order, with values; see {@link RangeScan}. */
     public ScanPage<CasEntry> scanVersioned(KeyRange range, int limit, long maxBytes) {
         return scanVersioned(new RangeScan(range, limit, maxBytes));

@@ -25,6 +25,11 @@ public record ApplyState(
         return new ApplyState(index, versionFloor, highestVersion, versionBase, variables);
     }
 
+    /** Returns whether the replicas retain the region's changes for watchers. */
+    public boolean isWatched() {
+        return variables.get(RegionVariable.WATCHED) != 0;
+    }
+
     /** Returns the region time of the last applied timestamp, in milliseconds. */
     public long regionTimeMillis() {
         return variables.get(RegionVariable.REGION_TIME);

@@ -3,6 +3,7 @@ package io.flaredb.storage.mutation;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.bytes.SizeLimits;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.NavigableMap;
@@ -48,6 +49,25 @@ public final class KeyRangeSet {
     public boolean contains(Bytes key) {
         var candidate = endByStart.floorEntry(key);
         return candidate != null && key.compareTo(candidate.getValue()) < 0;
+    }
+
+    /** Returns the parts of a range that are outside this set, in ascending order. */
+    public List<KeyRange> gapsIn(KeyRange range) {
+        List<KeyRange> gaps = new ArrayList<>();
+        Bytes start = range.startInclusive();
+        Bytes end = endOf(range);
+        for (var covered : endByStart.headMap(end).entrySet()) {
+            if (covered.getKey().compareTo(start) > 0) {
+                gaps.add(new KeyRange(start, covered.getKey()));
+            }
+            if (covered.getValue().compareTo(start) > 0) {
+                start = covered.getValue();
+            }
+        }
+        if (start.compareTo(end) < 0) {
+            gaps.add(new KeyRange(start, end));
+        }
+        return gaps;
     }
 
     /** Returns the disjoint ranges in ascending order. */

@@ -76,6 +76,7 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         commands.add(new RaftCommand.UpdateRegion(value));
         commands.add(new RaftCommand.ComputeHash(6));
         commands.add(new RaftCommand.RaiseVersionBase(7));
+        commands.add(new RaftCommand.MarkWatched());
         commands.add(new RaftCommand.RenewVersions(List.of(key, value)));
         commands.add(new RaftCommand.ExpireAllSessions(8));
         return commands.stream().map(RaftCommandCodec::encode).toList();

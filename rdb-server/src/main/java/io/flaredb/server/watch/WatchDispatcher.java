@@ -1,0 +1,454 @@
+package io.flaredb.server.watch;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.WatchPosition;
+import io.flaredb.proto.kv.WatchRegionResponse;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.RegionRouter;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.SequencedSet;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Sends the responses of all watches of a store, in round-robin order and within a memory budget.
+ *
+ * <p>A stream has at most one unsent response. While half of the budget is in use, responses are
+ * small and stalled streams are reset. While all of it is in use, large events wait. Small events
+ * never wait for another stream. All state is confined to the {@link WatchLoop}.
+ */
+final class WatchDispatcher {
+    private static final int RESPONSE_BYTES = 256 * 1024;
+    private static final int SMALL_RESPONSE_BYTES = 2 * 1024;
+    private static final int MAX_CONCURRENT_SCANS = 4;
+    private static final int STREAMS_PER_ROUND = 1_024;
+    private static final long MAX_TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+    /** How long a shutdown waits for clients to read their last events. */
+    private static final Duration SHUTDOWN_GRACE = Duration.ofSeconds(1);
+
+    /**
+     * A validated request.
+     *
+     * @param scanKey where the initial state continues, or null if there is none to read
+     * @param position where the changes continue, or null to start at the end of the history
+     */
+    record Subscription(
+            CallerIdentity caller,
+            KeyRange range,
+            @Nullable Bytes scanKey,
+            @Nullable WatchPosition position) {}
+
+    private final RegionRouter router;
+    private final InitialStateReader pages;
+    private final WatchAdmission admission;
+    private final WatchLimits limits;
+    private final WatchMetrics metrics;
+    private final WatchLoop loop = new WatchLoop(this::runRound);
+    private final CompletableFuture<Void> drained = new CompletableFuture<>();
+
+    private final Map<RegionPeer, RegionWatchers> regions = new HashMap<>();
+    private final Set<Stream> streams = new LinkedHashSet<>();
+    private final SequencedSet<Stream> runnable = new LinkedHashSet<>();
+    private final SequencedSet<Stream> waitingForMemory = new LinkedHashSet<>();
+    private final SequencedSet<Stream> waitingForScan = new LinkedHashSet<>();
+
+    /** The streams with an unsent response, the oldest first. */
+    private final SequencedSet<Stream> sending = new LinkedHashSet<>();
+
+    private long usedBytes;
+    private volatile long publishedBytes;
+    private int scans;
+    private long lastTickNanos = System.nanoTime();
+    private long lastSweepNanos = lastTickNanos;
+    private boolean closing;
+
+    WatchDispatcher(
+            RegionRouter router,
+            InitialStateReader pages,
+            WatchAdmission admission,
+            WatchLimits limits,
+            WatchMetrics metrics) {
+        this.router = router;
+        this.pages = pages;
+        this.admission = admission;
+        this.limits = limits;
+        this.metrics = metrics;
+    }
+
+    /** Returns the size of the unsent responses and pages. Any thread. */
+    long unsentBytes() {
+        return publishedBytes;
+    }
+
+    /**
+     * Serves an admitted watch, and releases its admission when it ends. Any thread.
+     *
+     * @param readable completes when the leader records changes and has applied all earlier writes
+     */
+    WatchStream open(
+            Subscription subscription,
+            RegionPeer peer,
+            CompletableFuture<?> readable,
+            WatchSink sink) {
+        Stream stream = new Stream(subscription, sink);
+        loop.execute(() -> streams.add(stream));
+        var _ =
+                readable.whenCompleteAsync(
+                        (_, failure) -> stream.run(() -> stream.establish(peer, failure)), loop);
+        return stream;
+    }
+
+    private long runRound() {
+        long tickNanos = Math.min(MAX_TICK_NANOS, limits.progressInterval().toNanos() / 4);
+        if (System.nanoTime() - lastTickNanos >= tickNanos) {
+            tick();
+        }
+        for (int i = 0; i < STREAMS_PER_ROUND; i++) {
+            Stream next = nextStream();
+            if (next == null) {
+                regions.values().forEach(RegionWatchers::clearEncoded);
+                publishedBytes = usedBytes;
+                if (closing && streams.isEmpty()) {
+                    drained.complete(null);
+                }
+                return streams.isEmpty() ? Long.MAX_VALUE : tickNanos;
+            }
+            next.run(next::serve);
+        }
+        return 0;
+    }
+
+    private @Nullable Stream nextStream() {
+        if (!waitingForMemory.isEmpty() && hasMemory()) {
+            return waitingForMemory.removeFirst();
+        }
+        if (!waitingForScan.isEmpty() && canScan()) {
+            return waitingForScan.removeFirst();
+        }
+        return runnable.isEmpty() ? null : runnable.removeFirst();
+    }
+
+    private boolean hasMemory() {
+        return usedBytes < limits.maxUnsentBytes();
+    }
+
+    private boolean isMemoryShort() {
+        return usedBytes >= limits.maxUnsentBytes() / 2;
+    }
+
+    private boolean canScan() {
+        return scans < MAX_CONCURRENT_SCANS && hasMemory();
+    }
+
+    private int responseBytes() {
+        return isMemoryShort() ? SMALL_RESPONSE_BYTES : RESPONSE_BYTES;
+    }
+
+    private void tick() {
+        long now = System.nanoTime();
+        lastTickNanos = now;
+        publishedBytes = usedBytes;
+        for (RegionWatchers region : regions.values()) {
+            region.clearEncoded();
+            redirectUnlessLeader(region);
+        }
+        while (isMemoryShort()
+                && !sending.isEmpty()
+                && now - sending.getFirst().lastSentNanos >= limits.stallTimeout().toNanos()) {
+            metrics.resets().increment();
+            sending.getFirst().reset();
+        }
+        long progressNanos = limits.progressInterval().toNanos();
+        if (now - lastSweepNanos >= progressNanos / 4) {
+            lastSweepNanos = now;
+            for (Stream stream : streams) {
+                if (now - stream.lastSentNanos >= progressNanos - progressNanos / 8) {
+                    stream.progressDue = true;
+                    runnable.add(stream);
+                }
+            }
+        }
+    }
+
+    private void checkIsLeader(RegionPeer peer) {
+        RegionContext target = RegionContext.newBuilder().setRegionId(peer.id().value()).build();
+        if (router.replica(target) != peer) {
+            throw RegionErrors.notLeader(peer, null);
+        }
+        peer.checkIsLeader();
+    }
+
+    private void redirectUnlessLeader(RegionWatchers region) {
+        try {
+            checkIsLeader(region.peer());
+        } catch (RegionException e) {
+            region.dispatch();
+            for (Stream stream : streams) {
+                if (stream.watcher != null && stream.watcher.region() == region) {
+                    stream.redirect(e);
+                }
+            }
+        }
+    }
+
+    private RegionWatchers watchersOf(RegionPeer peer) {
+        RegionWatchers region = regions.get(peer);
+        if (region == null) {
+            region = new RegionWatchers(peer);
+            regions.put(peer, region);
+            peer.history().setListener(loop.coalescing(region::dispatch));
+        }
+        region.dispatch();
+        return region;
+    }
+
+    /**
+     * Sends the remaining changes, ends all streams with a region error and stops the thread. Any
+     * other thread.
+     */
+    void close() {
+        if (loop.isStarted() && !drained.isDone()) {
+            loop.execute(() -> {
+                closing = true;
+                regions.values().forEach(RegionWatchers::dispatch);
+                streams.forEach(stream -> stream.redirect(shuttingDown()));
+            });
+            awaitDrained();
+            loop.execute(() -> List.copyOf(streams).forEach(Stream::reset));
+            awaitDrained();
+        }
+        loop.close(SHUTDOWN_GRACE);
+    }
+
+    static RegionException shuttingDown() {
+        return RegionErrors.serverIsBusy(Duration.ofMillis(20), "the store is shutting down");
+    }
+
+    private void awaitDrained() {
+        drained.copy()
+                .completeOnTimeout(null, SHUTDOWN_GRACE.toNanos(), TimeUnit.NANOSECONDS)
+                .join();
+    }
+
+    /** The flow control and the life cycle of one watch. */
+    private final class Stream implements WatchStream {
+        private final Subscription subscription;
+        private final WatchSink sink;
+        private final Runnable wake = loop.coalescing(this::schedule);
+        private final Runnable cancel = loop.coalescing(this::release);
+        private @Nullable Watcher watcher; // null until the watch is established
+
+        /** Ends the stream once the client has the changes that this replica has. */
+        private @Nullable RegionException redirect;
+
+        /** Ends the stream without further events. */
+        private @Nullable Throwable failure;
+
+        private long lastSentNanos = System.nanoTime();
+        private long unsentBytes;
+        private long pageBytes;
+        private boolean confirmed;
+        private boolean progressDue;
+        private boolean released;
+
+        Stream(Subscription subscription, WatchSink sink) {
+            this.subscription = subscription;
+            this.sink = sink;
+        }
+
+        @Override
+        public void onReady() {
+            wake.run();
+        }
+
+        @Override
+        public void cancel() {
+            cancel.run();
+        }
+
+        private void schedule() {
+            if (!released) {
+                runnable.add(this);
+            }
+        }
+
+        /** Runs a step. An exception ends this stream and no other. */
+        void run(Runnable step) {
+            try {
+                if (!released) {
+                    step.run();
+                }
+            } catch (RuntimeException | Error e) {
+                if (failure == null && !released) {
+                    failure = e;
+                    schedule();
+                } else {
+                    reset();
+                }
+            }
+        }
+
+        void establish(RegionPeer peer, @Nullable Throwable notReadable) {
+            schedule();
+            if (notReadable != null || closing) {
+                failure = notReadable == null ? shuttingDown() : notReadable;
+                return;
+            }
+            RegionWatchers region = watchersOf(peer);
+            watcher =
+                    new Watcher(
+                            region, subscription.range(), subscription.scanKey(), this::schedule);
+            region.add(watcher);
+            if (subscription.position() != null) {
+                watcher.resumeAt(subscription.position(), pages.appliedPosition(peer));
+            }
+        }
+
+        void redirect(RegionException error) {
+            if (redirect == null) {
+                redirect = error;
+                schedule();
+            }
+        }
+
+        /** Sends at most one response with events, if the previous one has left the store. */
+        void serve() {
+            if (!sink.isReady()) {
+                return;
+            }
+            onSent();
+            Watcher current = watcher;
+            if (failure != null || (current == null && redirect != null)) {
+                release();
+                WatchMessages.end(
+                        sink, failure != null ? failure : Objects.requireNonNull(redirect));
+            } else if (current != null) {
+                admission.authorize(subscription.caller(), subscription.range());
+                serve(current);
+            }
+        }
+
+        private void serve(Watcher current) {
+            WatchRegionResponse.Builder response = WatchRegionResponse.newBuilder();
+            boolean wasScanning = current.isScanning();
+            if (confirmed && current.hasWork()) {
+                // A page must not wait for memory, because it may be holding that memory itself.
+                boolean advanced =
+                        current.read(response, responseBytes(), hasMemory() || pageBytes > 0);
+                setPageBytes(current.pageBytes());
+                (advanced ? runnable : waitingForMemory).add(this);
+            } else if (redirect != null) {
+                if (confirmed) {
+                    sink.send(response.setPosition(current.progress()).build());
+                }
+                release();
+                WatchMessages.end(sink, redirect);
+                return;
+            } else if (current.isHistoryLost()) {
+                checkIsLeader(current.region().peer()); // a new leader may have the history
+                metrics.resyncs().increment();
+                release();
+                sink.send(WatchMessages.HISTORY_LOST);
+                sink.complete();
+                return;
+            } else if (current.needsPage()) {
+                scan(current);
+            }
+            boolean hasPage = wasScanning && !current.isScanning(); // it may be empty
+            if (response.getEventsCount() > 0 || hasPage || !confirmed || progressDue) {
+                send(response.setPosition(current.progress()).build());
+            }
+        }
+
+        private void send(WatchRegionResponse response) {
+            confirmed = true;
+            progressDue = false;
+            lastSentNanos = System.nanoTime();
+            unsentBytes = response.getSerializedSize();
+            usedBytes += unsentBytes;
+            sending.add(this);
+            metrics.events().increment(response.getEventsCount());
+            sink.send(response);
+            schedule(); // a transport that is still ready does not call onReady()
+        }
+
+        private void onSent() {
+            usedBytes -= unsentBytes;
+            unsentBytes = 0;
+            sending.remove(this);
+        }
+
+        private void setPageBytes(long bytes) {
+            usedBytes += bytes - pageBytes;
+            pageBytes = bytes;
+        }
+
+        private void scan(Watcher current) {
+            if (!canScan()) {
+                waitingForScan.add(this);
+                return;
+            }
+            scans++;
+            var _ =
+                    pages.read(current.region().peer(), current.beginScan(), responseBytes())
+                            .whenCompleteAsync(
+                                    (page, error) -> {
+                                        scans--;
+                                        run(() -> onScanned(current, page, error));
+                                    },
+                                    loop);
+        }
+
+        private void onScanned(
+                Watcher current, InitialStateReader.Page page, @Nullable Throwable error) {
+            schedule();
+            if (error != null) {
+                failure = error;
+                return;
+            }
+            current.onPage(page);
+            setPageBytes(page.sizeBytes());
+        }
+
+        void reset() {
+            release();
+            sink.reset();
+        }
+
+        private void release() {
+            if (released) {
+                return;
+            }
+            released = true;
+            onSent();
+            setPageBytes(0);
+            streams.remove(this);
+            runnable.remove(this);
+            waitingForMemory.remove(this);
+            waitingForScan.remove(this);
+            admission.release(subscription.caller());
+            if (watcher != null) {
+                RegionWatchers region = watcher.region();
+                region.remove(watcher);
+                if (region.isEmpty()) {
+                    regions.remove(region.peer());
+                    region.peer().history().setListener(() -> {});
+                }
+                watcher = null;
+            }
+        }
+    }
+}

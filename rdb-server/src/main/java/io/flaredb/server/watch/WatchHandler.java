@@ -1,0 +1,202 @@
+package io.flaredb.server.watch;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.proto.kv.WatchPosition;
+import io.flaredb.proto.kv.WatchRegionRequest;
+import io.flaredb.raft.group.RaftGroup.Consistency;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.rpc.version.ClusterFeature;
+import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.history.HistoryBudget;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.server.region.RegionRouter;
+import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.watch.WatchDispatcher.Subscription;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
+
+/**
+ * Serves {@code WatchRegion} requests for every transport. It starts a thread only with the first
+ * watch. Thread-safe.
+ */
+public final class WatchHandler implements AutoCloseable {
+    private static final WatchStream ENDED =
+            new WatchStream() {
+                @Override
+                public void onReady() {}
+
+                @Override
+                public void cancel() {}
+            };
+
+    private final RegionRouter router;
+    private final ClusterVersion clusterVersion;
+    private final WatchAdmission admission;
+    private final WatchDispatcher dispatcher;
+    private final MetricGroup metrics;
+
+    /** The proposals in flight that mark a region as watched. */
+    private final Map<RegionPeer, CompletableFuture<?>> marking = new ConcurrentHashMap<>();
+
+    private boolean closed; // guarded by this
+
+    /**
+     * Creates a handler.
+     *
+     * @param history the budget of the store's change histories, for the metrics
+     * @param onCorruption called if reading the initial state detects corruption
+     */
+    public WatchHandler(
+            StorageEngine engine,
+            RegionRouter router,
+            ReadPool readPool,
+            HistoryBudget history,
+            WatchLimits limits,
+            ServerEnvironment environment,
+            ClusterVersion clusterVersion,
+            Consumer<Throwable> onCorruption) {
+        this.router = router;
+        this.clusterVersion = clusterVersion;
+        this.admission = new WatchAdmission(environment.accessControl(), limits);
+        this.metrics = environment.newMetricGroup();
+        this.dispatcher =
+                new WatchDispatcher(
+                        router,
+                        new InitialStateReader(engine, readPool, onCorruption),
+                        admission,
+                        limits,
+                        WatchMetrics.register(metrics));
+        metrics.gauge(
+                "flaredb.watch.streams", "Open watches, counted once per region", admission::count);
+        metrics.gauge(
+                "flaredb.watch.history.bytes",
+                "Heap used for the recent changes of watched regions",
+                history::usedBytes);
+        metrics.gauge(
+                "flaredb.watch.unsent.bytes",
+                "Size of the watch responses that clients have not read yet",
+                dispatcher::unsentBytes);
+    }
+
+    /**
+     * Starts a watch of one region, and reports everything to {@code sink}, including an invalid
+     * request. {@code watchpb.proto} describes the responses. Never blocks.
+     *
+     * @param sender the authenticated caller
+     */
+    public WatchStream open(WatchRegionRequest request, CallerIdentity sender, WatchSink sink) {
+        try {
+            Subscription subscription =
+                    parse(request, admission.identify(sender, request.getContext()));
+            admission.authorize(subscription.caller(), subscription.range());
+            RegionPeer peer = router.leader(request.getContext());
+            peer.checkContains(subscription.range().startInclusive());
+            peer.checkContainsEnd(subscription.range().endExclusive());
+            checkFeature(peer);
+            return start(subscription, peer, sink);
+        } catch (RuntimeException e) {
+            WatchMessages.end(sink, e);
+            return ENDED;
+        }
+    }
+
+    private synchronized WatchStream start(
+            Subscription subscription, RegionPeer peer, WatchSink sink) {
+        if (closed) {
+            throw WatchDispatcher.shuttingDown();
+        }
+        admission.acquire(subscription.caller());
+        CompletableFuture<?> readable =
+                CompletableFuture.completedFuture(peer)
+                        .thenCompose(this::markWatched)
+                        .thenCompose(_ -> peer.readIndex(Consistency.READ_INDEX));
+        return dispatcher.open(subscription, peer, readable, sink);
+    }
+
+    /** A watched region proves that the cluster has the feature, also to a store that lags. */
+    private void checkFeature(RegionPeer peer) {
+        int version = clusterVersion.get();
+        if (!peer.history().isRecording()
+                && !ClusterFeature.EXPIRY_AND_WATCH.isEnabledAt(version)) {
+            throw new WatchRejectedException(
+                    RequestFailure.Code.FAILED_PRECONDITION,
+                    ClusterFeature.EXPIRY_AND_WATCH.disabledMessage(version));
+        }
+    }
+
+    /** Makes the region's replicas record their changes. Concurrent watches share one entry. */
+    private CompletableFuture<?> markWatched(RegionPeer peer) {
+        if (peer.history().isRecording()) {
+            return CompletableFuture.completedFuture(null);
+        }
+        CompletableFuture<?> proposal =
+                marking.computeIfAbsent(peer, _ -> peer.propose(new RaftCommand.MarkWatched()));
+        return proposal.handle((_, failure) -> {
+            marking.remove(peer, proposal);
+            if (failure != null) { // the entry is idempotent, so its outcome does not matter
+                peer.checkIsLeader();
+                throw RegionErrors.serverIsBusy();
+            }
+            return peer;
+        });
+    }
+
+    private static Subscription parse(WatchRegionRequest request, CallerIdentity caller) {
+        KeyRange range =
+                new KeyRange(
+                        bound("start_key", request.getStartKey()),
+                        bound("end_key", request.getEndKey()));
+        if (range.isEmpty()) {
+            throw new IllegalArgumentException(
+                    "the range from %s to %s is empty; start_key must be below end_key"
+                            .formatted(range.startInclusive(), range.endExclusive()));
+        }
+        Bytes start = range.startInclusive();
+        if (!request.hasPosition()) {
+            return new Subscription(caller, range, request.getInitialState() ? start : null, null);
+        }
+        WatchPosition position = request.getPosition();
+        if (!position.hasScanKey()) {
+            return new Subscription(caller, range, null, position);
+        }
+        Bytes scanKey = bound("scan_key", position.getScanKey());
+        if (scanKey.compareTo(start) <= 0) { // the client has no key yet, so it needs no history
+            return new Subscription(caller, range, start, null);
+        }
+        return new Subscription(caller, range, range.contains(scanKey) ? scanKey : null, position);
+    }
+
+    private static Bytes bound(String field, ByteString key) {
+        if (key.size() > SizeLimits.MAX_BOUND_BYTES) {
+            throw new IllegalArgumentException(
+                    "%s is %d bytes; the maximum is %d"
+                            .formatted(field, key.size(), SizeLimits.MAX_BOUND_BYTES));
+        }
+        return Bytes.wrap(key.toByteArray());
+    }
+
+    /**
+     * Sends each watcher its remaining changes and its final position, and ends its stream with a
+     * region error. Waits up to a second for slow clients. Call it after the replicas have stopped,
+     * so that the positions remain valid after a restart. Idempotent.
+     */
+    @Override
+    public void close() {
+        synchronized (this) {
+            closed = true;
+        }
+        dispatcher.close();
+        metrics.close();
+    }
+}

@@ -1,0 +1,19 @@
+package io.flaredb.server.watch;
+
+import io.flaredb.server.request.RequestFailure;
+
+/** Reports that a permission, a limit or the cluster version does not allow a watch. */
+final class WatchRejectedException extends RuntimeException {
+    private static final long serialVersionUID = 1L;
+
+    private final RequestFailure.Code code;
+
+    WatchRejectedException(RequestFailure.Code code, String message) {
+        super(message, null, false, false);
+        this.code = code;
+    }
+
+    RequestFailure failure() {
+        return new RequestFailure(code, String.valueOf(getMessage()), this);
+    }
+}

@@ -1,0 +1,463 @@
+package io.flaredb.server.watch;
+
+import static io.flaredb.server.watch.WatchFixture.after;
+import static io.flaredb.server.watch.WatchFixture.describe;
+import static io.flaredb.server.watch.WatchFixture.put;
+import static io.flaredb.server.watch.WatchFixture.range;
+import static io.flaredb.server.watch.WatchFixture.region;
+import static io.flaredb.server.watch.WatchFixture.watch;
+import static io.flaredb.server.watch.WatchFixture.write;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.proto.auth.AccessPolicy;
+import io.flaredb.proto.auth.Permission;
+import io.flaredb.proto.kv.RegionEvent;
+import io.flaredb.proto.kv.WatchEventType;
+import io.flaredb.proto.kv.WatchPosition;
+import io.flaredb.proto.kv.WatchRegionRequest;
+import io.flaredb.proto.kv.WatchRegionResponse;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.version.ClusterFeature;
+import io.flaredb.server.FakePdClient;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.cas.ExpiryChange;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Tests the watches of a store that has the only replica of its region. */
+@Timeout(120)
+@SuppressWarnings("NullAway.Init")
+class WatchHandlerTest {
+    private static final Duration SHORT = Duration.ofMillis(20);
+    private static final Duration NEVER = Duration.ofHours(1);
+    private static final WatchLimits LIMITS =
+            new WatchLimits(64 << 20, 100, 64 << 20, NEVER, NEVER);
+
+    private final FakePdClient pd = FakePdClient.ofRange(ByteString.EMPTY, bytes("z"));
+    private final SimpleMeterRegistry meters = new SimpleMeterRegistry();
+    private final AccessControl access = AccessControl.enabled(Set.of(), System::currentTimeMillis);
+    @TempDir Path dir;
+    private StoreNode node;
+
+    private void start(WatchLimits limits) {
+        startWithoutFeature(limits);
+        node.clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since());
+    }
+
+    private void startWithoutFeature(WatchLimits limits) {
+        StoreOptions options =
+                StoreOptions.defaults()
+                        .withStorage(new StorageOptions(8 << 20, 1 << 20, 8 << 20))
+                        .withWatchLimits(limits)
+                        .withEnvironment(
+                                ServerEnvironment.DEFAULT
+                                        .withMeterRegistry(meters)
+                                        .withAccessControl(access));
+        node = StoreNode.open(dir, options, _ -> {});
+        node.join(pd, "");
+        node.start();
+        assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
+    }
+
+    @AfterEach
+    void stop() {
+        node.close();
+    }
+
+    private static ByteString bytes(String text) {
+        return ByteString.copyFromUtf8(text);
+    }
+
+    private WatchRegionRequest.Builder all() {
+        return range(node, "", "z");
+    }
+
+    private RecordingWatch established(WatchRegionRequest.Builder request) {
+        RecordingWatch watch = watch(node, request);
+        watch.established();
+        return watch;
+    }
+
+    private double gauge(String name) {
+        return meters.get("flaredb.watch." + name).gauge().value();
+    }
+
+    private static Command deleteRange(String prefix) {
+        return new Command.CasDeleteRange(KeyRange.startingWith(Bytes.utf8(prefix)));
+    }
+
+    @Test
+    void reportsLaterPutsDeletesAndExpiriesOfItsRangeInOrder() {
+        start(LIMITS);
+        write(node, put("b0"));
+        RecordingWatch watch = established(range(node, "b", "c"));
+
+        write(node, put("a"), put("b1"), put("c"), put("b1"));
+        write(node, new Command.RawPut(Bytes.utf8("b9"), Bytes.EMPTY));
+        write(node, new Command.CompareAndDelete(Bytes.utf8("b0"), 1), put("b2"), deleteRange("b"));
+        write(node, new Command.CasPut(Bytes.utf8("b3"), Bytes.EMPTY, new ExpiryChange.After(1)));
+
+        assertThat(describe(watch.events(8)))
+                .containsExactly(
+                        "put b1@1",
+                        "put b1@2",
+                        "delete b0@1",
+                        "put b2@2",
+                        "delete b1@2",
+                        "delete b2@2",
+                        "put b3@3",
+                        "expire b3@3");
+    }
+
+    /** Scenario 14; see kragniz/python-etcd3#729. */
+    @Test
+    void resumingAfterAnyEventOfAnEntryDeliversExactlyTheRest() {
+        start(LIMITS);
+        RecordingWatch first = established(all());
+        write(node, put("a"), put("b"), put("a"), deleteRange("a"));
+        write(node, put("c"));
+        List<RegionEvent> events = first.events(5);
+
+        for (int seen = 1; seen < events.size(); seen++) {
+            RecordingWatch resumed = established(all().setPosition(after(events.get(seen - 1))));
+            assertThat(resumed.events(5 - seen)).isEqualTo(events.subList(seen, 5));
+        }
+    }
+
+    /** Scenario 14; see etcd-io/etcd#15220. */
+    @Test
+    void progressNeverOvertakesEvents() {
+        start(new WatchLimits(64 << 20, 100, 64 << 20, Duration.ofMillis(1), NEVER));
+        RecordingWatch watch = established(range(node, "a", "b"));
+        int writes = 60;
+        for (int i = 0; i < writes; i++) {
+            write(node, put("a", 50_000), put("other"));
+        }
+
+        int seen = 0;
+        while (seen < writes) {
+            WatchRegionResponse response = watch.next();
+            seen += response.getEventsCount();
+            if (seen < writes) {
+                try (RecordingWatch resumed =
+                        established(range(node, "a", "b").setPosition(response.getPosition()))) {
+                    assertThat(resumed.events(1).getFirst().getVersion()).isEqualTo(seen + 1);
+                }
+            }
+        }
+    }
+
+    @Test
+    void idleWatcherOutlastsTheHistoryAndReceivesProgress() {
+        start(new WatchLimits(64 << 10, 100, 64 << 20, SHORT, NEVER));
+        RecordingWatch watch = established(range(node, "a", "b"));
+        for (int i = 0; i < 20; i++) {
+            write(node, put("other", 10_000));
+            long applied = node.engine().appliedIndex(region(node).id());
+            if (i % 4 == 0) {
+                watch.next(response -> response.getPosition().getLogIndex() > applied);
+            }
+        }
+
+        write(node, put("a"));
+
+        assertThat(describe(watch.events(1))).containsExactly("put a@1");
+    }
+
+    /** Scenario 15. */
+    @Test
+    void slowWatcherCostsBoundedMemoryDelaysNoOtherAndLearnsOfItsGap() {
+        start(LIMITS.withHistoryBytes(256 << 10));
+        RecordingWatch slow = established(all());
+        RecordingWatch fast = established(all());
+
+        for (int version = 1; version <= 100; version++) {
+            write(node, put("a", 20_000));
+            assertThat(describe(fast.events(1))).containsExactly("put a@" + version);
+        }
+
+        assertThat(gauge("history.bytes")).isBetween(200_000.0, 256.0 * 1024);
+        assertThat(slow.unreadCount()).isEqualTo(1);
+        assertThat(describe(slow.next().getEventsList())).containsExactly("put a@1");
+        assertThat(slow.next().getHistoryLost()).isTrue();
+        assertThat(slow.ending()).isEqualTo("complete");
+    }
+
+    @Test
+    void stalledStreamsAreResetWhenMemoryIsShortAndLargeEventsStillArrive() {
+        start(new WatchLimits(64 << 20, 100, 1 << 20, NEVER, SHORT));
+        List<RecordingWatch> stalled =
+                IntStream.range(0, 4).mapToObj(_ -> established(all())).toList();
+        RecordingWatch reading = established(all()).buffering();
+
+        write(node, put("a", 600_000));
+
+        assertThat(describe(reading.events(1))).containsExactly("put a@1");
+        assertThat(stalled).map(RecordingWatch::ending).containsOnly("reset");
+        await().until(() -> gauge("unsent.bytes") == 0 && gauge("streams") == 1);
+    }
+
+    @Test
+    void smallEventsDoNotWaitForExhaustedMemory() {
+        start(new WatchLimits(64 << 20, 100, 1 << 20, NEVER, NEVER));
+        List<RecordingWatch> stalled =
+                IntStream.range(0, 6).mapToObj(_ -> established(range(node, "a", "b"))).toList();
+        RecordingWatch reading = established(range(node, "b", "c"));
+
+        write(node, put("a", 600_000));
+        write(node, put("b"));
+
+        assertThat(describe(reading.events(1))).containsExactly("put b@1");
+        assertThat(stalled.stream().mapToInt(RecordingWatch::unreadCount).sum()).isEqualTo(2);
+        stalled.forEach(RecordingWatch::buffering);
+        stalled.forEach(each -> assertThat(describe(each.events(1))).containsExactly("put a@1"));
+    }
+
+    @Test
+    void initialStateOfAnEmptyRangeCompletes() {
+        start(LIMITS);
+        RecordingWatch watch = watch(node, all().setInitialState(true));
+
+        assertThat(watch.established().hasScanKey()).isTrue();
+        assertThat(watch.next().getPosition().hasScanKey()).isFalse();
+    }
+
+    /** The client reconnects at random events, also in the middle of a page or an entry. */
+    @Test
+    void initialStateAndConcurrentChangesFormOneHistoryAcrossReconnects() {
+        long seed = System.nanoTime();
+        System.out.println("seed " + seed);
+        start(LIMITS);
+        write(
+                node,
+                IntStream.range(0, 400).mapToObj(i -> put("k" + i, 8_000)).toArray(Command[]::new));
+        AtomicBoolean synced = new AtomicBoolean();
+        CompletableFuture<Void> writer =
+                CompletableFuture.runAsync(
+                        () -> writeRandomly(new Random(seed), synced), Thread.ofVirtual()::start);
+        Random random = new Random(~seed);
+        Map<String, Long> state = new TreeMap<>();
+
+        RecordingWatch watch = watch(node, all().setInitialState(true));
+        WatchPosition position = watch.established();
+        try {
+            while (!state.containsKey("end")) {
+                WatchRegionResponse response = watch.next();
+                assertThat(response.hasPosition()).isTrue();
+                int count = response.getEventsCount();
+                boolean reconnects = count > 0 && random.nextInt(3) == 0;
+                for (RegionEvent event :
+                        response.getEventsList()
+                                .subList(0, reconnects ? 1 + random.nextInt(count) : count)) {
+                    applyChecked(event, state);
+                    position = advance(position, event);
+                }
+                if (reconnects) {
+                    watch.close();
+                    watch = watch(node, all().setPosition(position));
+                    position = watch.established();
+                } else {
+                    position = response.getPosition();
+                }
+                synced.set(!position.hasScanKey());
+            }
+        } finally {
+            synced.set(true);
+            writer.join();
+        }
+
+        Map<String, Long> stored = new TreeMap<>();
+        node.engine()
+                .scanVersioned(KeyRange.ALL, 1_000, Long.MAX_VALUE)
+                .entries()
+                .forEach(entry -> stored.put(entry.key().utf8(), entry.version()));
+        assertThat(state).isEqualTo(stored);
+    }
+
+    private void writeRandomly(Random random, AtomicBoolean synced) {
+        while (!synced.get()) {
+            write(
+                    node,
+                    random.ints(20, 0, 400)
+                            .mapToObj(i -> i % 37 == 36 ? deleteRange("k" + i) : put("k" + i, 100))
+                            .toArray(Command[]::new));
+        }
+        write(node, put("end"));
+    }
+
+    /** Checks that an event is the direct successor of the key's known state. */
+    private static void applyChecked(RegionEvent event, Map<String, Long> state) {
+        String key = event.getKey().toStringUtf8();
+        if (event.getType() == WatchEventType.WATCH_EVENT_TYPE_DELETE) {
+            assertThat(state.remove(key)).as(key).isEqualTo(event.getVersion());
+            return;
+        }
+        Long previous = state.put(key, event.getVersion());
+        if (previous != null) {
+            assertThat(event.getInitial()).as(key).isFalse();
+            assertThat(event.getVersion()).as(key).isEqualTo(previous + 1);
+        }
+    }
+
+    private static WatchPosition advance(WatchPosition position, RegionEvent event) {
+        WatchPosition.Builder next =
+                position.toBuilder()
+                        .setLogIndex(event.getLogIndex())
+                        .setOrdinal(event.getOrdinal());
+        if (event.getInitial()) {
+            next.setScanKey(event.getKey().concat(bytes("\0")));
+        }
+        return next.build();
+    }
+
+    @Test
+    void largeRangeDeletionIsAGapOnlyForOverlappingWatchers() {
+        start(LIMITS);
+        for (int entry = 0; entry < 11; entry++) {
+            String prefix = "b" + entry + "/";
+            write(
+                    node,
+                    IntStream.range(0, 1_000)
+                            .mapToObj(i -> put(prefix + i))
+                            .toArray(Command[]::new));
+        }
+        RecordingWatch overlapping = established(all());
+        RecordingWatch other = established(range(node, "a", "b"));
+
+        write(node, put("a"), deleteRange("b"), put("a"));
+
+        assertThat(describe(other.events(2))).containsExactly("put a@1", "put a@2");
+        assertThat(describe(overlapping.next().getEventsList())).containsExactly("put a@1");
+        assertThat(overlapping.next().getHistoryLost()).isTrue();
+    }
+
+    @Test
+    void positionFromTheFutureOrFromBeforeARecoveryIsAGap() {
+        start(LIMITS);
+        RecordingWatch live = watch(node, all());
+        WatchPosition position = live.established();
+        for (long index : new long[] {0, position.getLogIndex() + 1, -1}) {
+            var request = all().setPosition(position.toBuilder().setLogIndex(index));
+            assertThat(watch(node, request).next().getHistoryLost()).isTrue();
+        }
+
+        region(node).propose(new RaftCommand.RaiseVersionBase(1_000)).join();
+
+        assertThat(live.next().getHistoryLost()).isTrue();
+        WatchPosition current = watch(node, all()).established();
+        var oldBase = all().setPosition(current.toBuilder().setVersionBase(0));
+        assertThat(watch(node, oldBase).next().getHistoryLost()).isTrue();
+    }
+
+    /** Scenario 15. */
+    @Test
+    void restartContinuesACurrentWatcherAndReportsAGapToAnOlderPosition() {
+        start(LIMITS);
+        RecordingWatch watch = watch(node, all()).buffering();
+        WatchPosition old = watch.established();
+        write(node, put("a"), put("other"));
+
+        node.close();
+        List<WatchRegionResponse> last = new ArrayList<>();
+        watch.next(response -> last.add(response) && response.hasRegionError());
+        start(LIMITS);
+        write(node, put("a"));
+
+        assertThat(describe(last.getFirst().getEventsList())).startsWith("put a@1");
+        RecordingWatch resumed =
+                established(all().setPosition(last.get(last.size() - 2).getPosition()));
+        assertThat(describe(resumed.events(1))).containsExactly("put a@2");
+        assertThat(watch(node, all().setPosition(old)).next().getHistoryLost()).isTrue();
+    }
+
+    @Test
+    void invalidRequestsChangeNothing() {
+        startWithoutFeature(LIMITS);
+
+        assertThat(watch(node, range(node, "b", "a")).ending())
+                .startsWith("INVALID_ARGUMENT: the range from");
+        assertThat(watch(node, range(node, "a".repeat(5_000), "b")).ending())
+                .isEqualTo("INVALID_ARGUMENT: start_key is 5000 bytes; the maximum is 4097");
+        assertThat(watch(node, range(node, "a", "")).next().getRegionError().hasKeyNotInRegion())
+                .isTrue();
+        assertThat(watch(node, all()).ending()).startsWith("FAILED_PRECONDITION: cannot use");
+        assertThat(node.engine().applyState(region(node).id()).isWatched()).isFalse();
+        assertThat(gauge("streams")).isZero();
+    }
+
+    @Test
+    void limitsTheWatchesOfEachUserAndOfTheStore() {
+        start(LIMITS.withMaxWatches(4));
+        access.update(policy(1, "a"));
+        List<RecordingWatch> open = List.of(watchAs("alice"), watchAs("alice"));
+
+        assertThat(watchAs("alice").ending())
+                .startsWith("FAILED_PRECONDITION: too many watches: user alice has 2");
+        watchAs("bob").established();
+        established(all());
+        assertThat(watchAs("bob").ending())
+                .startsWith("FAILED_PRECONDITION: too many watches: the store has 4");
+
+        open.getFirst().close();
+        await().until(() -> gauge("streams") == 3);
+        watchAs("alice").established();
+    }
+
+    @Test
+    void sendsNoEventAfterThePermissionIsRevoked() {
+        start(LIMITS);
+        access.update(policy(1, "a"));
+        RecordingWatch watch = watchAs("alice");
+        watch.established();
+
+        access.update(policy(2, "a/narrower"));
+        write(node, put("a"));
+
+        assertThat(watch.ending()).startsWith("PERMISSION_DENIED").contains("read permission");
+        assertThat(watch.unreadCount()).isZero();
+        assertThat(watchAs("alice").ending()).startsWith("PERMISSION_DENIED");
+        assertThat(watchAs("mallory").ending()).startsWith("UNAUTHENTICATED");
+    }
+
+    private RecordingWatch watchAs(String user) {
+        WatchRegionRequest.Builder request = range(node, "a", "b");
+        request.getContextBuilder().setOnBehalfOf(user);
+        return new RecordingWatch(node, request, CallerIdentity.NODE);
+    }
+
+    private static AccessPolicy policy(long revision, String readablePrefix) {
+        AccessPolicy.Builder policy = AccessPolicy.newBuilder().setRevision(revision);
+        policy.addRolesBuilder()
+                .setName("reader")
+                .addGrantsBuilder()
+                .setPrefix(bytes(readablePrefix))
+                .setPermission(Permission.PERMISSION_READ);
+        policy.addUsersBuilder().setName("alice").addRoles("reader");
+        policy.addUsersBuilder().setName("bob").addRoles("reader");
+        return policy.build();
+    }
+}
