@@ -120,6 +120,11 @@ class WatchHandlerTest {
         write(node, new Command.RawPut(Bytes.utf8("b9"), Bytes.EMPTY));
         write(node, new Command.CompareAndDelete(Bytes.utf8("b0"), 1), put("b2"), deleteRange("b"));
         write(node, new Command.CasPut(Bytes.utf8("b3"), Bytes.EMPTY, new ExpiryChange.After(1)));
+        RaftCommand expire = new RaftCommand.Expire(List.of(Bytes.utf8("b3")));
+        await().until(() -> {
+            region(node).propose(expire).join();
+            return node.engine().getVersioned(Bytes.utf8("b3")) == null;
+        });
 
         assertThat(describe(watch.events(8)))
                 .containsExactly(
