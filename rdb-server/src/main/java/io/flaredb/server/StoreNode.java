@@ -3,6 +3,7 @@ package io.flaredb.server;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.BootstrapResponse;
@@ -19,6 +20,8 @@ import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.history.HistoryBudget;
+import io.flaredb.server.lease.LeaseLookup;
+import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.PdException;
 import io.flaredb.server.recovery.BanDetector;
@@ -73,6 +76,8 @@ public final class StoreNode implements AutoCloseable {
     private final ReadPool readPool;
     private final WriteAdmission writeAdmission;
     private final RegionRouter router;
+    private final LeaseLookup leaseLookup;
+    private final LeaseMonitor leases;
     private final KvHandler handler;
     private final HistoryBudget historyBudget;
     private final WatchHandler watches;
@@ -129,6 +134,13 @@ public final class StoreNode implements AutoCloseable {
                         options.environment(),
                         clusterVersion,
                         onFatal);
+        this.leaseLookup =
+                new LeaseLookup(
+                        this::regions,
+                        request -> handler().executeAsNode(KvMethod.LEASE_GET, request));
+        this.leases =
+                new LeaseMonitor(
+                        engine, leaseLookup, options.environment().newMetricGroup(), onFatal);
         this.handler =
                 new KvHandler(
                         engine,
@@ -138,6 +150,7 @@ public final class StoreNode implements AutoCloseable {
                         writeAdmission,
                         options.environment(),
                         clusterVersion,
+                        leases,
                         onFatal);
     }
 
@@ -225,6 +238,7 @@ public final class StoreNode implements AutoCloseable {
                         clusterVersion,
                         policy,
                         historyBudget,
+                        leases,
                         pd,
                         options,
                         this::fail);
@@ -417,6 +431,11 @@ public final class StoreNode implements AutoCloseable {
         return handler;
     }
 
+    /** Returns the component that reads the leases of all regions. */
+    public LeaseLookup leaseLookup() {
+        return leaseLookup;
+    }
+
     /** Returns the handler for watches. */
     public WatchHandler watches() {
         return watches;
@@ -486,6 +505,7 @@ public final class StoreNode implements AutoCloseable {
             current.heartbeats().close();
             drain();
         }
+        leases.close();
         readPool.drain(STOP_GRACE);
         if (current != null) {
             current.close();

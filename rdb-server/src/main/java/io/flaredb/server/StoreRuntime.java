@@ -9,6 +9,7 @@ import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.heartbeat.HeartbeatScheduler;
 import io.flaredb.server.heartbeat.HeartbeatTask;
 import io.flaredb.server.history.HistoryBudget;
+import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.placement.GrpcStoreAdminClient;
 import io.flaredb.server.placement.PdClient;
 import io.flaredb.server.placement.StoreAddressCache;
@@ -61,6 +62,7 @@ record StoreRuntime(
             ClusterVersion clusterVersion,
             PolicyFile policy,
             HistoryBudget historyBudget,
+            LeaseMonitor leases,
             PdClient pd,
             StoreOptions options,
             Consumer<Throwable> onFatal) {
@@ -101,7 +103,10 @@ record StoreRuntime(
                         host,
                         historyBudget,
                         options.environment().clock(),
-                        region -> onRegionChanged(region, confChanges, heartbeats),
+                        region -> {
+                            leases.onRegionChanged(region);
+                            onRegionChanged(region, confChanges, heartbeats);
+                        },
                         onFatal);
         MembershipVerifier verifier = new MembershipVerifier(self.storeId(), regions, storeAdmin);
         StallDetector stallDetector = new StallDetector(engine, regions::all, confChanges);

@@ -331,14 +331,17 @@ public final class StoreServer implements AutoCloseable {
                                             node.recoverer(),
                                             node.banDetector()),
                                     address()));
+                    proxy.bindTo(node.identity().clusterId());
+                    node.leaseLookup().reachClusterWith(proxy.reader());
                     node.start();
                     node.detectStalls(loops);
                     server.setHealthCondition(
                             FlareKvGrpc.SERVICE_NAME,
                             "no region on this store has a leader; a majority of the replicas may be unreachable",
                             node::hasQuorum);
-                    proxy.bindTo(node.identity().clusterId());
+
                     node.handler().forwardWith(proxy);
+
                     return true;
                 }
                 if (bootstrapTimeout != null

@@ -6,6 +6,8 @@ import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.lease.LeaseCounts;
+import io.flaredb.kv.lease.LeaseExecutor;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionDelta;
 import io.flaredb.kv.session.SessionStore;
@@ -33,6 +35,7 @@ public final class ApplyBatch implements AutoCloseable {
     private final @Nullable ApplyObserver observer;
     private final List<KvChange> changes = new ArrayList<>();
     private final List<ExpiryObserver> expiryObservers;
+    private final LeaseExecutor leases;
     private final CommandExecutor executor;
     private @Nullable SessionDelta delta; // null until a command uses a session
     private long index;
@@ -45,15 +48,16 @@ public final class ApplyBatch implements AutoCloseable {
             RegionId region,
             KeyRange range,
             SessionStore sessions,
+            LeaseCounts leaseCounts,
             @Nullable ApplyObserver observer,
             List<ExpiryObserver> expiryObservers) {
         this.expiryObservers = expiryObservers;
         this.storage = storage;
         this.sessions = sessions;
         this.observer = observer;
+        this.leases = new LeaseExecutor(storage, range, leaseCounts);
         this.executor =
-                new CommandExecutor(
-                        storage, region, range, observer != null && isWatched() ? changes : null);
+new CommandExecutor ( storage , leases , region , range , observer != null && isWatched ( ) ? changes : null ) ; 
     }
 
     /**
@@ -193,6 +197,9 @@ public final class ApplyBatch implements AutoCloseable {
         if (!updates.isEmpty()) {
             expiryObservers.forEach(each -> each.onExpiryUpdates(updates));
         }
+        if (!leases.updates().isEmpty()) {
+            expiryObservers.forEach(each -> each.onLeaseUpdates(leases.updates()));
+        }
     }
 
     /** Discards the batch unless it was committed. */
@@ -200,6 +207,9 @@ public final class ApplyBatch implements AutoCloseable {
     public void close() {
         if (!committed && delta != null) {
             sessions.invalidate(); // the cached table has changes that storage does not have
+        }
+        if (!committed) {
+            leases.discard();
         }
         storage.close();
     }

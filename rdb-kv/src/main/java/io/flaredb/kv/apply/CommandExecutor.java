@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.lease.LeaseExecutor;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasBatchOutcome;
@@ -27,6 +28,7 @@ final class CommandExecutor {
     private static final int MAX_INTEGER_BYTES = Long.toString(Long.MIN_VALUE).length();
 
     private final StorageBatch batch;
+    private final LeaseExecutor leases;
     private final RegionId region;
     private final KeyRange regionRange;
     private final @Nullable List<KvChange> changes;
@@ -36,10 +38,12 @@ final class CommandExecutor {
      */
     CommandExecutor(
             StorageBatch batch,
+            LeaseExecutor leases,
             RegionId region,
             KeyRange regionRange,
             @Nullable List<KvChange> changes) {
         this.batch = batch;
+        this.leases = leases;
         this.region = region;
         this.regionRange = regionRange;
         this.changes = changes;
@@ -51,6 +55,10 @@ final class CommandExecutor {
      * @throws IllegalArgumentException if the command is invalid; it then has no effect
      */
     CommandResult execute(long index, Command command) {
+        Bytes endedLease = leases.findEndedLease(command);
+        if (endedLease != null) {
+            return new CommandResult.LeaseEnded(endedLease);
+        }
         return switch (command) {
             case Command.RawPut(Bytes key, Bytes value) -> {
                 batch.put(key, value);
@@ -99,6 +107,7 @@ final class CommandExecutor {
                 batch.deleteRangeVersioned(range);
                 yield WRITTEN;
             }
+            case Command.LeaseCommand lease -> leases.execute(lease);
             case Command.RejectEndedLease(Bytes leaseId) -> new CommandResult.LeaseEnded(leaseId);
         };
     }

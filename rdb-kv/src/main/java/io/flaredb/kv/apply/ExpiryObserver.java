@@ -1,11 +1,12 @@
 package io.flaredb.kv.apply;
 
+import io.flaredb.kv.lease.LeaseUpdate;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import java.util.List;
 
 /**
- * Receives the timestamps and the changes to the expiry index that a {@link KvStateMachine}
- * applies, in log order, on every replica.
+ * Receives the timestamps, the lease changes and the changes to the expiry index that a {@link
+ * KvStateMachine} applies, in log order, on every replica.
  *
  * <p>The methods are called on the apply thread, after a batch is visible to readers and before its
  * results are returned. They must not block. Data that arrives in a snapshot is not reported.
@@ -24,4 +25,11 @@ public interface ExpiryObserver {
      * @param updates never empty. The observer may keep the list
      */
     default void onExpiryUpdates(List<ExpiryUpdate> updates) {}
+
+    /**
+     * Reports the lease changes of one batch, in order. Called after {@link #onExpiryUpdates}.
+     *
+     * @param updates never empty. The observer may keep the list
+     */
+    default void onLeaseUpdates(List<LeaseUpdate> updates) {}
 }

@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.lease.LeaseCounts;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.kv.session.SessionStore;
 import io.flaredb.storage.ColumnFamily;
@@ -67,6 +68,7 @@ public final class KvStateMachine {
     private final RegionId region;
     private final KeyRange range;
     private final SessionStore sessions;
+    private final LeaseCounts leaseCounts;
     private final @Nullable ApplyObserver observer;
     private final List<ExpiryObserver> expiryObservers = new CopyOnWriteArrayList<>();
 
@@ -84,6 +86,7 @@ public final class KvStateMachine {
         this.region = region;
         this.range = range;
         this.sessions = new SessionStore(storage, region);
+        this.leaseCounts = new LeaseCounts(storage, region, range);
         this.observer = observer;
     }
 
@@ -100,6 +103,11 @@ public final class KvStateMachine {
         expiryObservers.add(expiryObserver);
     }
 
+    /** Returns the counts of the region's leases. */
+    public LeaseCounts leaseCounts() {
+        return leaseCounts;
+    }
+
     /** Returns the region's client sessions. */
     public SessionStore sessions() {
         return sessions;
@@ -112,7 +120,13 @@ public final class KvStateMachine {
      */
     public ApplyBatch newBatch() {
         return new ApplyBatch(
-                storage.newBatch(region), region, range, sessions, observer, expiryObservers);
+                storage.newBatch(region),
+                region,
+                range,
+                sessions,
+                leaseCounts,
+                observer,
+                expiryObservers);
     }
 
     /**

@@ -6,7 +6,10 @@ import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.KeyExpiry;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A client's write to one region. Its result is determined when it is applied, in log order.
@@ -22,6 +25,7 @@ public sealed interface Command {
     default boolean addsData() {
         return switch (this) {
             case RawPut _, RawPutAll _, CasPut _, CasIncrement _, CompareAndSwap _ -> true;
+            case LeaseCommand lease -> lease instanceof GrantLease;
             case RejectEndedLease _,
                     RawDelete _,
                     RawDeleteRange _,
@@ -33,6 +37,11 @@ public sealed interface Command {
         };
     }
 
+    /** Returns the leases to which this command attaches keys. */
+    default Set<Bytes> attachedLeases() {
+        return Set.of();
+    }
+
     /** A write of one CAS key's value. */
     sealed interface CasWrite extends Command {
         Bytes key();
@@ -42,6 +51,13 @@ public sealed interface Command {
         @Override
         default boolean needsStamp() {
             return expiry() instanceof ExpiryChange.After;
+        }
+
+        @Override
+        default Set<Bytes> attachedLeases() {
+            return expiry() instanceof ExpiryChange.Attach(Bytes leaseId)
+                    ? Set.of(leaseId)
+                    : Set.of();
         }
     }
 
@@ -126,6 +142,18 @@ public sealed interface Command {
         }
 
         @Override
+        public Set<Bytes> attachedLeases() {
+            Set<Bytes> leaseIds = new LinkedHashSet<>();
+            for (CasStep step : steps) {
+                if (step instanceof CasStep.Write write
+                        && write.expiry() instanceof ExpiryChange.Attach(Bytes leaseId)) {
+                    leaseIds.add(leaseId);
+                }
+            }
+            return leaseIds;
+        }
+
+        @Override
         public boolean needsStamp() {
             for (CasStep step : steps) {
                 if (step instanceof CasStep.Write write
@@ -154,6 +182,81 @@ public sealed interface Command {
     record RejectEndedLease(Bytes leaseId) implements Command {
         public RejectEndedLease {
             KeyExpiry.Attached.checkLeaseId(leaseId);
+        }
+    }
+
+    /** Changes leases of this region, and no keys. */
+    sealed interface LeaseCommand extends Command {
+        @Override
+        default boolean needsStamp() {
+            return !(this instanceof RevokeLease);
+        }
+    }
+
+    /**
+     * Creates a lease. The result is {@link CommandResult.LeaseGranted} or {@link
+     * CommandResult.TooManyLeases}. The command carries the limits, so that replicas of different
+     * releases reach the same result.
+     *
+     * @param idPrefix the first half of the lease ID. The region's lease sequence is the second
+     *     half.
+     * @param ttlMillis at least 1
+     * @param ownerLimit the maximum number of the owner's leases in this region
+     * @param regionLimit the maximum number of leases in this region
+     * @param owner the name of a user, or empty
+     */
+    record GrantLease(long idPrefix, long ttlMillis, int ownerLimit, int regionLimit, String owner)
+            implements LeaseCommand {
+        public GrantLease {
+            if (ttlMillis < 1) {
+                throw new IllegalArgumentException(
+                        "lease TTL is " + ttlMillis + " ms; it must be at least 1 ms");
+            }
+        }
+    }
+
+    /**
+     * Restarts the TTL of each live lease. The result is {@link CommandResult.LeasesRenewed}, or
+     * {@link CommandResult.LeaseDenied} if any of them has another owner.
+     *
+     * @param requester the name of a user, or null for an administrator
+     */
+    record RenewLeases(List<Bytes> leaseIds, @Nullable String requester) implements LeaseCommand {
+        public RenewLeases {
+            leaseIds = List.copyOf(leaseIds);
+            leaseIds.forEach(KeyExpiry.Attached::checkLeaseId);
+            checkRequester(requester);
+        }
+    }
+
+    /**
+     * Ends a lease. The result is {@link CommandResult.Written}, {@link CommandResult.LeaseEnded}
+     * or {@link CommandResult.LeaseDenied}.
+     *
+     * @param requester the name of a user, or null for an administrator
+     */
+    record RevokeLease(Bytes leaseId, @Nullable String requester) implements LeaseCommand {
+        public RevokeLease {
+            KeyExpiry.Attached.checkLeaseId(leaseId);
+            checkRequester(requester);
+        }
+    }
+
+    /**
+     * Ends each of the leases whose deadline has passed. A lease that has since been renewed
+     * remains. The result is {@link CommandResult.Written}.
+     */
+    record ExpireLeases(List<Bytes> leaseIds) implements LeaseCommand {
+        public ExpireLeases {
+            leaseIds = List.copyOf(leaseIds);
+            leaseIds.forEach(KeyExpiry.Attached::checkLeaseId);
+        }
+    }
+
+    /** The log encodes an administrator as an empty name. */
+    private static void checkRequester(@Nullable String requester) {
+        if (requester != null && requester.isEmpty()) {
+            throw new IllegalArgumentException("the requester's name is empty");
         }
     }
 }

@@ -39,7 +39,7 @@ import java.util.List;
  * expiry              [u8 0] keep; [u8 1] clear; [u8 2][u64 TTL ms]; [u8 3][lease ID, 16 bytes]
  * </pre>
  *
- * <p>{@link RaftCommandCodec} uses the other tags.
+ * <p>{@link LeaseCommandCodec} and {@link RaftCommandCodec} use the other tags.
  */
 final class CommandCodec {
     private static final byte RAW_PUT = 1;
@@ -79,6 +79,7 @@ final class CommandCodec {
                 + 1
                 + switch (command) {
                     case Command.RejectEndedLease(Bytes leaseId) -> leaseId.size();
+                    case Command.LeaseCommand lease -> LeaseCommandCodec.sizeOf(lease);
                     case Command.RawPut(Bytes key, Bytes value) -> keySize(key) + value.size();
                     case Command.RawDelete(Bytes key) -> key.size();
                     case Command.RawPutAll(var entries) -> {
@@ -110,6 +111,7 @@ final class CommandCodec {
             putExpiry(out.put(WITH_EXPIRY), write.expiry());
         }
         return switch (command) {
+            case Command.LeaseCommand lease -> LeaseCommandCodec.put(out, lease);
             case Command.RejectEndedLease(Bytes leaseId) ->
                     out.put(REJECT_ENDED_LEASE).put(leaseId.unsafeArray());
             case Command.RawPut(Bytes key, Bytes value) ->
@@ -154,6 +156,11 @@ final class CommandCodec {
                 ExpiryChange expiry = getChangedExpiry(in);
                 yield getCasWrite(in.get(), in, expiry);
             }
+            case LeaseCommandCodec.GRANT,
+                    LeaseCommandCodec.RENEW,
+                    LeaseCommandCodec.REVOKE,
+                    LeaseCommandCodec.EXPIRE ->
+                    LeaseCommandCodec.get(tag, in);
             case REJECT_ENDED_LEASE -> new Command.RejectEndedLease(getLeaseId(in));
             case COMPARE_AND_DELETE -> {
                 long expected = in.getLong();

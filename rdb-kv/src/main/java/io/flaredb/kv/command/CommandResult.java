@@ -74,4 +74,31 @@ public sealed interface CommandResult {
             KeyExpiry.Attached.checkLeaseId(leaseId);
         }
     }
+
+    /** A result that only a {@link Command.LeaseCommand} can have. */
+    sealed interface LeaseResult extends CommandResult {}
+
+    /** A lease was created. */
+    record LeaseGranted(Bytes leaseId) implements LeaseResult {}
+
+    /**
+     * A grant would exceed a limit. Nothing changed.
+     *
+     * @param ofOwner whether the limit is that of the owner instead of that of the region
+     */
+    record TooManyLeases(boolean ofOwner, int limit) implements LeaseResult {}
+
+    /**
+     * The live leases were renewed.
+     *
+     * @param ttlsMillis the TTL of each lease, or 0 if it was not renewed and never will be
+     */
+    record LeasesRenewed(List<Long> ttlsMillis) implements LeaseResult {
+        public LeasesRenewed {
+            ttlsMillis = List.copyOf(ttlsMillis);
+        }
+    }
+
+    /** The lease belongs to another user. Nothing changed. */
+    record LeaseDenied(Bytes leaseId) implements LeaseResult {}
 }

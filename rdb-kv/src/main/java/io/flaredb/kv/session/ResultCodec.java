@@ -23,6 +23,10 @@ import java.util.List;
  * 8 not an integer  [u8 8]
  * 9 overflow        [u8 9][current value i64]
  * 10 lease ended    [u8 10][lease ID, 16 bytes]
+ * 11 lease granted  [u8 11][lease ID, 16 bytes]
+ * 12 too many       [u8 12][u64 1 if the limit is the owner's, else 0][limit u64]
+ * 13 leases renewed [u8 13] n x [TTL ms u64]
+ * 14 lease denied   [u8 14][lease ID, 16 bytes]
  * </pre>
  */
 final class ResultCodec {
@@ -36,6 +40,10 @@ final class ResultCodec {
     private static final byte NOT_AN_INTEGER = 8;
     private static final byte OVERFLOW = 9;
     private static final byte LEASE_ENDED = 10;
+    private static final byte LEASE_GRANTED = 11;
+    private static final byte TOO_MANY_LEASES = 12;
+    private static final byte LEASES_RENEWED = 13;
+    private static final byte LEASE_DENIED = 14;
 
     // Shared by all records, so that a plain write allocates no array. Must not be modified.
     private static final byte[] ENCODED_WRITTEN = {WRITTEN};
@@ -63,12 +71,18 @@ final class ResultCodec {
                     of(INCREMENTED, List.of(version, value));
             case CommandResult.NotAnInteger _ -> of(NOT_AN_INTEGER, List.of());
             case CommandResult.Overflow(long currentValue) -> of(OVERFLOW, List.of(currentValue));
-            case CommandResult.LeaseEnded(Bytes leaseId) ->
-                    ByteBuffer.allocate(1 + leaseId.size())
-                            .put(LEASE_ENDED)
-                            .put(leaseId.unsafeArray())
-                            .array();
+            case CommandResult.LeaseEnded(Bytes leaseId) -> of(LEASE_ENDED, leaseId);
+            case CommandResult.LeaseGranted(Bytes leaseId) -> of(LEASE_GRANTED, leaseId);
+            case CommandResult.TooManyLeases(boolean ofOwner, int limit) ->
+                    of(TOO_MANY_LEASES, List.of(ofOwner ? 1L : 0L, (long) limit));
+            case CommandResult.LeasesRenewed(List<Long> ttlsMillis) ->
+                    of(LEASES_RENEWED, ttlsMillis);
+            case CommandResult.LeaseDenied(Bytes leaseId) -> of(LEASE_DENIED, leaseId);
         };
+    }
+
+    private static byte[] of(byte kind, Bytes leaseId) {
+        return ByteBuffer.allocate(1 + leaseId.size()).put(kind).put(leaseId.unsafeArray()).array();
     }
 
     private static byte[] of(byte kind, List<Long> numbers) {
@@ -106,13 +120,17 @@ final class ResultCodec {
             }
             case NOT_AN_INTEGER -> withoutNumbers(new CommandResult.NotAnInteger(), numbers);
             case OVERFLOW -> new CommandResult.Overflow(only(numbers));
-            case LEASE_ENDED -> {
-                if (stored.length != 1 + ExpiryLimits.LEASE_ID_BYTES) {
+            case LEASE_ENDED -> new CommandResult.LeaseEnded(leaseId(stored));
+            case LEASE_GRANTED -> new CommandResult.LeaseGranted(leaseId(stored));
+            case TOO_MANY_LEASES -> {
+                if (numbers.size() != 2) {
                     throw corrupt();
                 }
-                yield new CommandResult.LeaseEnded(
-                        Bytes.wrap(Arrays.copyOfRange(stored, 1, stored.length)));
+                yield new CommandResult.TooManyLeases(
+                        numbers.getFirst() != 0, numbers.getLast().intValue());
             }
+            case LEASES_RENEWED -> new CommandResult.LeasesRenewed(numbers);
+            case LEASE_DENIED -> new CommandResult.LeaseDenied(leaseId(stored));
             default -> throw corrupt();
         };
     }
@@ -122,6 +140,13 @@ final class ResultCodec {
             throw corrupt();
         }
         return result;
+    }
+
+    private static Bytes leaseId(byte[] stored) {
+        if (stored.length != 1 + ExpiryLimits.LEASE_ID_BYTES) {
+            throw corrupt();
+        }
+        return Bytes.wrap(Arrays.copyOfRange(stored, 1, stored.length));
     }
 
     private static long only(List<Long> numbers) {

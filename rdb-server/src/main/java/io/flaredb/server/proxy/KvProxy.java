@@ -123,6 +123,11 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         this.clusterId = clusterId;
     }
 
+    /** Returns a sender for the reads that the store makes itself, as a node. */
+    public KvSender reader() {
+        return cluster.kv();
+    }
+
     @Override
     public <Q, R> void forward(
             KvMethod<Q, R> method, Q request, RequestContext context, Responder<R> responder) {

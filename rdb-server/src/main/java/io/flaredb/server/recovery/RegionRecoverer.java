@@ -199,6 +199,7 @@ public final class RegionRecoverer {
                     steps.stream().filter(CasStep.Write.class::isInstance).map(CasStep::key);
             case Command.CompareAndDelete _,
                     Command.RejectEndedLease _,
+                    Command.LeaseCommand _,
                     Command.CasDeleteRange _,
                     Command.RawPut _,
                     Command.RawPutAll _,

@@ -54,4 +54,12 @@ sealed interface KeyScope {
             }
         }
     }
+
+    /** Lease IDs or a range that only select the region. They need no key permission. */
+    record Routing(KeyScope bounds) implements KeyScope {
+        @Override
+        public void checkWithin(RegionPeer region) {
+            bounds.checkWithin(region);
+        }
+    }
 }

@@ -12,6 +12,7 @@ import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.auth.Privileges;
 import io.grpc.Status;
 import io.grpc.StatusException;
+import java.util.HexFormat;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -50,12 +51,7 @@ final class KvAuthorizer {
         if (!access.isEnabled()) {
             return operation;
         }
-        Privileges privileges;
-        try {
-            privileges = access.privilegesOf(caller);
-        } catch (StatusException e) {
-            throw deny(method, caller, e.getStatus());
-        }
+        Privileges privileges = privilegesOf(method, caller);
         require(method, caller, privileges, operation.permission(), operation.scope());
         if (!(operation instanceof KvOperation.Resolve<R> resolve)) {
             return operation;
@@ -71,12 +67,37 @@ final class KvAuthorizer {
                 });
     }
 
+    /**
+     * Returns the caller's privileges under the current policy.
+     *
+     * @throws RequestDeniedException if the caller's credentials are no longer valid
+     */
+    Privileges privilegesOf(KvMethod<?, ?> method, CallerIdentity caller) {
+        try {
+            return access.privilegesOf(caller);
+        } catch (StatusException e) {
+            throw deny(method, caller, e.getStatus());
+        }
+    }
+
+    /** Records that a caller has accessed the lease of another user, and returns the denial. */
+    RequestDeniedException denyLease(KvMethod<?, ?> method, CallerIdentity caller, Bytes leaseId) {
+        return deny(
+                method,
+                caller,
+                Status.PERMISSION_DENIED.withDescription(
+                        "%s does not own the lease %s; only its owner or a cluster administrator may renew, revoke or read it"
+                                .formatted(
+                                        caller, HexFormat.of().formatHex(leaseId.unsafeArray()))));
+    }
+
     private static boolean revealsStoredData(DedupResult result) {
         return !(result instanceof DedupResult.Fenced)
                 && switch (ResponseMapper.resultOf(result)) {
                     case CommandResult.Written _,
                             CommandResult.Swapped _,
-                            CommandResult.LeaseEnded _ ->
+                            CommandResult.LeaseEnded _,
+                            CommandResult.LeaseResult _ ->
                             false;
                     case CommandResult.Conflict _,
                             CommandResult.BatchSwapped _,
@@ -124,6 +145,7 @@ final class KvAuthorizer {
                 }
                 yield null;
             }
+            case KeyScope.Routing _ -> null;
             case KeyScope.WholeRange whole -> findDenied(privileges, needed, whole.range());
             case KeyScope.ScanRange scan -> findDenied(privileges, needed, scan.range());
         };

@@ -2,6 +2,7 @@ package io.flaredb.server.request;
 
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RegionError;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.auth.CallerIdentity;
@@ -9,8 +10,11 @@ import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
+import io.flaredb.server.lease.LeaseMonitor;
+import io.flaredb.server.region.RegionException;
 import io.flaredb.server.region.RegionRouter;
 import io.flaredb.storage.engine.StorageEngine;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.LoggerFactory;
@@ -55,6 +59,7 @@ public final class KvHandler {
             WriteAdmission writeAdmission,
             ServerEnvironment environment,
             ClusterVersion clusterVersion,
+            LeaseMonitor leases,
             Consumer<Throwable> onCorruption) {
         this.operations =
                 new KvOperations(engine, clusterVersion, readPool.limits().maxResponseBytes());
@@ -66,8 +71,16 @@ public final class KvHandler {
                         writeAdmission,
                         reads);
         this.owners = new SessionOwners(clusterVersion);
-        this.writes = new WriteHandler(router, writeAdmission, reservations, environment.clock());
+        this.writes =
+                new WriteHandler(
+                        router,
+                        writeAdmission,
+                        reservations,
+                        leases,
+                        readConsistency,
+                        environment.clock());
         this.authorizer = new KvAuthorizer(environment.accessControl());
+        new LeaseOperations(engine, authorizer, leases).addTo(operations);
         this.slowLog =
                 new SlowRequestLog(
                         LoggerFactory.getLogger(SlowRequestLog.class),
@@ -123,7 +136,7 @@ public final class KvHandler {
                     authorizer.authorize(
                             method,
                             inFlight.context().caller(),
-                            operations.prepare(method, request));
+                            operations.prepare(method, request, inFlight.context().caller()));
         } catch (RuntimeException e) {
             inFlight.fail(e);
             return;
@@ -139,10 +152,42 @@ public final class KvHandler {
                             target, reserve, owners.of(inFlight.context().caller()), inFlight);
             case KvOperation.Write<R> write ->
                     writes.write(target, write, owners.of(inFlight.context().caller()), inFlight);
+            case KvOperation.Release<R> release -> writes.release(target, release, inFlight);
             case KvOperation.Resolve<R> resolve ->
                     writes.resolve(
                             target, resolve, owners.of(inFlight.context().caller()), inFlight);
         }
+    }
+
+    /**
+     * Executes a request that the store makes itself. Never blocks.
+     *
+     * @return fails with a {@link RegionException} after a region error
+     */
+    public <Q, R> CompletableFuture<R> executeAsNode(KvMethod<Q, R> method, Q request) {
+        CompletableFuture<R> outcome = new CompletableFuture<>();
+        execute(
+                method,
+                request,
+                () -> CallerIdentity.NODE,
+                new Responder<>() {
+                    @Override
+                    public void respond(R response) {
+                        RegionError error = method.regionError(response);
+                        if (error == null) {
+                            outcome.complete(response);
+                        } else {
+                            outcome.completeExceptionally(new RegionException(error));
+                        }
+                    }
+
+                    @Override
+                    public void fail(RequestFailure failure) {
+                        outcome.completeExceptionally(
+                                new IllegalStateException(failure.message(), failure.cause()));
+                    }
+                });
+        return outcome;
     }
 
     private <Q, R> void forward(KvMethod<Q, R> method, Q request, InFlightRequest<R> inFlight) {

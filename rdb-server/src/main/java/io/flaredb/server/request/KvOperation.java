@@ -8,6 +8,7 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.server.admission.KeyReservations;
 import io.flaredb.server.region.RegionPeer;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -85,6 +86,19 @@ sealed interface KvOperation<R> {
 
     /** Looks up the result of an earlier write, and fences the write if it has not been applied. */
     record Resolve<R>(KeyScope scope, RequestId id, Function<DedupResult, R> response)
+            implements KvOperation<R> {
+        @Override
+        public KeyAccess permission() {
+            return KeyAccess.WRITE;
+        }
+    }
+
+    /**
+     * Deletes a lease's keys from the region if the lease has ended.
+     *
+     * @param response builds the response, given the region and whether the deletion has finished
+     */
+    record Release<R>(KeyScope scope, Bytes leaseId, BiFunction<RegionPeer, Boolean, R> response)
             implements KvOperation<R> {
         @Override
         public KeyAccess permission() {

@@ -37,6 +37,7 @@ import io.flaredb.proto.kv.RawScanRequest;
 import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.ResolveWriteRequest;
 import io.flaredb.proto.kv.ResolveWriteResponse;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.KeyAccess;
 import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.rpc.version.ClusterVersion;
@@ -54,6 +55,7 @@ import io.grpc.Status;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 
 /**
@@ -68,7 +70,7 @@ final class KvOperations {
     /** The maximum number of keys that one count request visits. */
     private static final int COUNT_PAGE_KEYS = 100_000;
 
-    private final Map<KvMethod<?, ?>, Function<?, ?>> entries = new HashMap<>();
+    private final Map<KvMethod<?, ?>, BiFunction<?, CallerIdentity, ?>> entries = new HashMap<>();
     private final StorageEngine engine;
     private final ClusterVersion clusterVersion;
     private final int maxResponseBytes;
@@ -113,7 +115,23 @@ final class KvOperations {
     }
 
     private <Q, R> void register(KvMethod<Q, R> method, Function<Q, KvOperation<R>> entry) {
-        entries.put(method, entry);
+        entries.put(method, (Q request, CallerIdentity _) -> entry.apply(request));
+    }
+
+    /**
+     * Adds an entry that needs a cluster feature and depends on the caller. Call it before {@link
+     * #prepare}.
+     */
+    <Q, R> void register(
+            KvMethod<Q, R> method,
+            ClusterFeature feature,
+            BiFunction<Q, CallerIdentity, KvOperation<R>> entry) {
+        entries.put(
+                method,
+                (Q request, CallerIdentity caller) -> {
+                    require(feature);
+                    return entry.apply(request, caller);
+                });
     }
 
     /**
@@ -121,13 +139,13 @@ final class KvOperations {
      *
      * @throws IllegalArgumentException if the request is invalid
      */
-    <Q, R> KvOperation<R> prepare(KvMethod<Q, R> method, Q request) {
+    <Q, R> KvOperation<R> prepare(KvMethod<Q, R> method, Q request, CallerIdentity caller) {
         @SuppressWarnings("unchecked") // register() pairs each method with an entry of its types
-        var entry = (Function<Q, KvOperation<R>>) entries.get(method);
+        var entry = (BiFunction<Q, CallerIdentity, KvOperation<R>>) entries.get(method);
         if (entry == null) {
             throw new IllegalStateException("no operation is registered for " + method);
         }
-        return entry.apply(request);
+        return entry.apply(request, caller);
     }
 
     /** Rejects a request that would log a command that some replica may be unable to decode. */
@@ -371,6 +389,12 @@ final class KvOperations {
         if (!request.hasRequestId()) {
             throw new IllegalArgumentException(
                     "request ID is missing; set it to the ID of the write to resolve");
+        }
+        if (request.getLease()) {
+            return new Resolve<>(
+                    new KeyScope.Routing(KeyScope.of(KvRequestValidator.key(request.getKey()))),
+                    request.getRequestId(),
+                    ResponseMapper::resolveLeaseWrite);
         }
         // Without a key, the request could fence any write in the region.
         KeyScope scope =

@@ -193,7 +193,7 @@ final class KvRequestValidator {
                 id.getClientId(), start, id.getSequence(), id.getLowestInFlight(), owner);
     }
 
-    private static void rejectIfPresent(@Nullable String problem) {
+    static void rejectIfPresent(@Nullable String problem) {
         if (problem != null) {
             throw new IllegalArgumentException(problem);
         }

@@ -149,6 +149,7 @@ final class ReservationHandler {
                             .toList();
             case Command.CasDeleteRange _,
                     Command.RejectEndedLease _,
+                    Command.LeaseCommand _,
                     Command.RawPut _,
                     Command.RawDelete _,
                     Command.RawPutAll _,

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.lease.LeaseRecord;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.kv.CasBatchGetResponse;
 import io.flaredb.proto.kv.CasBatchResponse;
@@ -19,6 +20,11 @@ import io.flaredb.proto.kv.Incremented;
 import io.flaredb.proto.kv.IntegerOverflow;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.LeaseEnded;
+import io.flaredb.proto.kv.LeaseGrantResponse;
+import io.flaredb.proto.kv.LeaseKeepAliveResponse;
+import io.flaredb.proto.kv.LeaseKeysResponse;
+import io.flaredb.proto.kv.LeaseRevokeResponse;
+import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.NotAnInteger;
 import io.flaredb.proto.kv.NotApplied;
 import io.flaredb.proto.kv.RawBatchGetResponse;
@@ -27,6 +33,7 @@ import io.flaredb.proto.kv.RawPutResponse;
 import io.flaredb.proto.kv.RawScanResponse;
 import io.flaredb.proto.kv.ResolveWriteResponse;
 import io.flaredb.proto.kv.Swapped;
+import io.flaredb.proto.kv.TooManyLeases;
 import io.flaredb.proto.kv.VersionedEntry;
 import io.flaredb.server.clock.RegionClock;
 import io.flaredb.storage.BatchPage;
@@ -135,7 +142,8 @@ final class ResponseMapper {
                     CommandResult.Swapped _,
                     CommandResult.Conflict _,
                     CommandResult.BatchSwapped _,
-                    CommandResult.BatchConflict _ ->
+                    CommandResult.BatchConflict _,
+                    CommandResult.LeaseResult _ ->
                     throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
@@ -170,7 +178,8 @@ final class ResponseMapper {
                     CommandResult.BatchConflict _,
                     CommandResult.Incremented _,
                     CommandResult.NotAnInteger _,
-                    CommandResult.Overflow _ ->
+                    CommandResult.Overflow _,
+                    CommandResult.LeaseResult _ ->
                     throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
@@ -189,11 +198,75 @@ final class ResponseMapper {
                     CommandResult.Conflict _,
                     CommandResult.Incremented _,
                     CommandResult.NotAnInteger _,
-                    CommandResult.Overflow _ ->
+                    CommandResult.Overflow _,
+                    CommandResult.LeaseResult _ ->
                     throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();
+    }
+
+    static LeaseGrantResponse leaseGrant(CommandResult result) {
+        if (result instanceof CommandResult.LeaseGranted(Bytes leaseId)) {
+            return LeaseGrantResponse.newBuilder().setLeaseId(wrap(leaseId)).build();
+        }
+        if (!(result instanceof CommandResult.TooManyLeases(boolean ofOwner, int limit))) {
+            throw reusedRequestId(result);
+        }
+        String reason =
+                "%s already has the maximum of %d leases; revoke unused leases, or attach several keys to one lease"
+                        .formatted(ofOwner ? "in one region, the user" : "the region", limit);
+        return LeaseGrantResponse.newBuilder()
+                .setTooManyLeases(TooManyLeases.newBuilder().setReason(reason))
+                .build();
+    }
+
+    static LeaseKeepAliveResponse leaseKeepAlive(CommandResult result) {
+        if (!(result instanceof CommandResult.LeasesRenewed(var ttlsMillis))) {
+            throw reusedRequestId(result);
+        }
+        return LeaseKeepAliveResponse.newBuilder().addAllTtlMs(ttlsMillis).build();
+    }
+
+    static LeaseRevokeResponse leaseRevoke(CommandResult result) {
+        return result instanceof CommandResult.LeaseEnded
+                ? LeaseRevokeResponse.newBuilder().setLeaseEnded(LEASE_ENDED).build()
+                : written(result, LeaseRevokeResponse.getDefaultInstance());
+    }
+
+    /** Converts a lease, which is null if it has ended. */
+    static LeaseStatus leaseStatus(@Nullable LeaseRecord lease, RegionClock clock) {
+        return lease == null
+                ? LeaseStatus.getDefaultInstance()
+                : LeaseStatus.newBuilder()
+                        .setTtlMs(lease.ttlMillis())
+                        .setRemainingMs(
+                                Math.min(
+                                        lease.ttlMillis(),
+                                        lease.deadline().remainingMillis(clock.nowMillis())))
+                        .setOwner(lease.owner())
+                        .build();
+    }
+
+    static LeaseKeysResponse leaseKeys(ScanPage<Bytes> page) {
+        var response = LeaseKeysResponse.newBuilder();
+        page.entries().forEach(key -> response.addKeys(wrap(key)));
+        if (page.resumeKey() != null) {
+            response.setResumeKey(wrap(page.resumeKey()));
+        }
+        return response.build();
+    }
+
+    /**
+     * Rejects the result of a key's write, because the caller's key permissions were not checked.
+     */
+    static ResolveWriteResponse resolveLeaseWrite(DedupResult resolution) {
+        ResolveWriteResponse response = resolveWrite(resolution);
+        if (response.hasSwap() || response.hasBatch() || response.hasIncrement()) {
+            throw new IllegalArgumentException(
+                    "the request ID belongs to the write of a key; resolve it without the lease flag");
+        }
+        return response;
     }
 
     static ResolveWriteResponse resolveWrite(DedupResult resolution) {
@@ -213,6 +286,11 @@ final class ResponseMapper {
                     CommandResult.NotAnInteger _,
                     CommandResult.Overflow _ ->
                     response.setIncrement(casIncrement(result));
+            case CommandResult.LeaseGranted _, CommandResult.TooManyLeases _ ->
+                    response.setLeaseGrant(leaseGrant(result));
+            case CommandResult.LeaseDenied _ ->
+                    response.setNotApplied(NotApplied.getDefaultInstance());
+            case CommandResult.LeasesRenewed _ -> throw reusedRequestId(result);
             case CommandResult.LeaseEnded _ -> response.setLeaseEnded(LEASE_ENDED);
         }
         return response.build();

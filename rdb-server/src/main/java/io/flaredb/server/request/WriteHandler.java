@@ -8,17 +8,21 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.admission.WriteAdmission;
+import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import java.util.stream.Collectors;
 
 /**
- * Executes writes and {@code ResolveWrite} through the region's Raft log. Never blocks.
- * Thread-safe.
+ * Executes writes, {@code ResolveWrite} and {@code LeaseRelease} through the region's Raft log.
+ * Never blocks. Thread-safe.
  */
 final class WriteHandler {
     /** An empty request ID means the same as an absent one. The embedded store sends it. */
@@ -29,12 +33,18 @@ final class WriteHandler {
     private final RegionRouter router;
     private final WriteAdmission admission;
     private final ReservationHandler reservations;
+    private final LeaseMonitor leases;
+    private final Consistency readConsistency;
 
     WriteHandler(
             RegionRouter router,
             WriteAdmission admission,
             ReservationHandler reservations,
+            LeaseMonitor leases,
+            Consistency readConsistency,
             TimeSource clock) {
+        this.leases = leases;
+        this.readConsistency = readConsistency;
         this.reservations = reservations;
         this.clock = clock;
         this.router = router;
@@ -46,17 +56,57 @@ final class WriteHandler {
             KvOperation.Write<R> write,
             long owner,
             InFlightRequest<R> request) {
-        KvOperation.ResponseFactory<R> response = releasingReservation(write, owner);
-        propose(
+        execute(
                 target,
                 write.scope(),
-                region ->
-                        write.id().equals(NO_ID)
-                                ? new RaftCommand.Write(reservations.admit(write, owner))
-                                : new RaftCommand.IdempotentWrite(
-                                        requestId(region, write.id(), owner),
-                                        clock.currentTimeMillis(),
-                                        reservations.admit(write, owner)),
+                request,
+                region -> {
+                    Set<Bytes> otherLeases = leasesOfOtherRegions(write.command(), region);
+                    if (otherLeases.isEmpty()) {
+                        return propose(
+                                region, write, reservations.admit(write, owner), owner, request);
+                    }
+                    return leases.attach(
+                            write.command(),
+                            otherLeases,
+                            rejection ->
+                                    propose(
+                                            region,
+                                            write,
+                                            rejection == null
+                                                    ? reservations.admit(write, owner)
+                                                    : rejection,
+                                            owner,
+                                            request));
+                });
+    }
+
+    /** Returns the attached leases that the region's state machine cannot check itself. */
+    private static Set<Bytes> leasesOfOtherRegions(Command command, RegionPeer region) {
+        Set<Bytes> leaseIds = command.attachedLeases();
+        return leaseIds.isEmpty()
+                ? leaseIds
+                : leaseIds.stream()
+                        .filter(leaseId -> !region.range().contains(leaseId))
+                        .collect(Collectors.toSet());
+    }
+
+    /** Proposes {@code command} under the write's request ID. */
+    private <R> CompletableFuture<R> propose(
+            RegionPeer region,
+            KvOperation.Write<R> write,
+            Command command,
+            long owner,
+            InFlightRequest<R> request) {
+        KvOperation.ResponseFactory<R> response = releasingReservation(write, owner);
+        return propose(
+                region,
+                write.id().equals(NO_ID)
+                        ? new RaftCommand.Write(command)
+                        : new RaftCommand.IdempotentWrite(
+                                requestId(region, write.id(), owner),
+                                clock.currentTimeMillis(),
+                                command),
                 applied -> response.create(ResponseMapper.resultOf(applied), request.context()),
                 request);
     }
@@ -81,32 +131,54 @@ final class WriteHandler {
             KvOperation.Resolve<R> resolve,
             long owner,
             InFlightRequest<R> request) {
-        propose(
+        execute(
                 target,
                 resolve.scope(),
+                request,
                 region ->
-                        new RaftCommand.ResolveWrite(
-                                requestId(region, resolve.id(), owner), clock.currentTimeMillis()),
-                resolve.response(),
-                request);
+                        propose(
+                                region,
+                                new RaftCommand.ResolveWrite(
+                                        requestId(region, resolve.id(), owner),
+                                        clock.currentTimeMillis()),
+                                resolve.response(),
+                                request));
     }
 
-    private <R> void propose(
-            RegionContext target,
-            KeyScope scope,
-            Function<RegionPeer, RaftCommand.ClientCommand> command,
+    <R> void release(
+            RegionContext target, KvOperation.Release<R> release, InFlightRequest<R> request) {
+        execute(
+                target,
+                release.scope(),
+                request,
+                region ->
+                        leases.release(region, release.leaseId(), readConsistency)
+                                .thenApply(finished -> release.response().apply(region, finished)));
+    }
+
+    private <R> CompletableFuture<R> propose(
+            RegionPeer region,
+            RaftCommand.ClientCommand command,
             Function<DedupResult, R> toResponse,
             InFlightRequest<R> request) {
+        return admission.propose(
+                region,
+                command,
+                request.context().writeExecutor(),
+                applied -> toResponse.apply(dedupResult(applied)));
+    }
+
+    /** Starts an operation on the region's leader, and completes the request with its outcome. */
+    private <R> void execute(
+            RegionContext target,
+            KeyScope scope,
+            InFlightRequest<R> request,
+            Function<RegionPeer, CompletableFuture<R>> operation) {
         CompletableFuture<R> response;
         try {
             RegionPeer region = router.leader(target);
             scope.checkWithin(region);
-            response =
-                    admission.propose(
-                            region,
-                            command.apply(region),
-                            request.context().writeExecutor(),
-                            applied -> toResponse.apply(dedupResult(applied)));
+            response = operation.apply(region);
         } catch (RuntimeException e) {
             request.fail(e);
             return;

@@ -1,6 +1,8 @@
 package io.flaredb.storage.engine;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
 import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.DiskWriteException;
 import io.flaredb.storage.FailPoint;
@@ -9,6 +11,7 @@ import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.ReadFailedException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.RocksErrors;
+import io.flaredb.storage.ScanPage;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.WriteFailedException;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
@@ -38,6 +41,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongConsumer;
 import java.util.stream.Stream;
@@ -400,6 +404,20 @@ public final class ReplicaStorage {
                 return reader.apply(cursor.entries());
             }
         });
+    }
+
+    /** Passes the ID and the stored form of each lease in a range to {@code each}, page by page. */
+    public void forEachLease(KeyRange range, Consumer<RawEntry> each) {
+        Bytes start = range.startInclusive();
+        while (start != null) {
+            ScanPage<RawEntry> page =
+                    engine.scanLeases(
+                            new KeyRange(start, range.endExclusive()),
+                            SizeLimits.MAX_BATCH_ENTRIES,
+                            Integer.MAX_VALUE);
+            page.entries().forEach(each);
+            start = page.resumeKey();
+        }
     }
 
     /**

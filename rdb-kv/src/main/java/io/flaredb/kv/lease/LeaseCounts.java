@@ -1,0 +1,65 @@
+package io.flaredb.kv.lease;
+
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.ReplicaStorage;
+import java.util.HashMap;
+import java.util.Map;
+
+/**
+ * Counts the leases of a region and of each owner, for the limits of a grant. The counts are loaded
+ * from storage on first use, and again after a snapshot has replaced the region's data.
+ * Thread-safe.
+ */
+public final class LeaseCounts {
+    private final ReplicaStorage storage;
+    private final RegionId region;
+    private final KeyRange range;
+
+    private final Map<String, Integer> byOwner = new HashMap<>(); // guarded by this
+    private int total; // guarded by this
+    private long generation = -1; // of the data that was counted, or -1; guarded by this
+
+    public LeaseCounts(ReplicaStorage storage, RegionId region, KeyRange range) {
+        this.storage = storage;
+        this.region = region;
+        this.range = range;
+    }
+
+    /** Returns the number of live leases. May read from disk. */
+    public synchronized int total() {
+        load();
+        return total;
+    }
+
+    synchronized int ownedBy(String owner) {
+        load();
+        return byOwner.getOrDefault(owner, 0);
+    }
+
+    /** Counts a change that has not been committed yet. */
+    synchronized void add(String owner, int change) {
+        load();
+        total += change;
+        byOwner.merge(owner, change, (a, b) -> a + b == 0 ? null : a + b);
+    }
+
+    /** Discards the counts, because a batch that changed them was not committed. */
+    synchronized void invalidate() {
+        generation = -1;
+    }
+
+    private void load() {
+        long current = storage.generation(region);
+        if (generation != current) {
+            byOwner.clear();
+            storage.forEachLease(
+                    range,
+                    entry ->
+                            byOwner.merge(
+                                    LeaseRecord.decode(entry.value()).owner(), 1, Integer::sum));
+            total = byOwner.values().stream().mapToInt(Integer::intValue).sum();
+            generation = current;
+        }
+    }
+}

@@ -1,0 +1,23 @@
+package io.flaredb.kv.lease;
+
+import io.flaredb.bytes.Bytes;
+
+/**
+ * A change to one lease of a region.
+ *
+ * @param deadlineMillis the lease's deadline in region time; for an ended lease, its last one
+ */
+public record LeaseUpdate(Bytes leaseId, Kind kind, long deadlineMillis) {
+    /** The stages in the life of a lease. */
+    public enum Kind {
+        GRANTED,
+        RENEWED,
+        REVOKED,
+        EXPIRED
+    }
+
+    /** Returns whether the lease has ended, which is irreversible. */
+    public boolean hasEnded() {
+        return kind == Kind.REVOKED || kind == Kind.EXPIRED;
+    }
+}

@@ -1,0 +1,340 @@
+package io.flaredb.server.lease;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.concurrent.Futures;
+import io.flaredb.kv.apply.ExpiryObserver;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.kv.lease.LeaseUpdate;
+import io.flaredb.raft.GroupState;
+import io.flaredb.raft.group.RaftGroup.Consistency;
+import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.server.region.RegionErrors;
+import io.flaredb.server.region.RegionException;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.ScanPage;
+import io.flaredb.storage.cas.ExpiryEntry;
+import io.flaredb.storage.cas.ExpiryUpdate;
+import io.flaredb.storage.cas.KeyExpiry;
+import io.flaredb.storage.engine.StorageEngine;
+import io.micrometer.core.instrument.Counter;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.WeakHashMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Checks the leases to which writes attach keys, and deletes the keys of ended leases from the
+ * regions that this store leads. Only {@link #keys} blocks. Thread-safe.
+ */
+public final class LeaseMonitor implements AutoCloseable {
+    /** The memory for the keys of all attachment indexes. */
+    private static final int MAX_INDEX_BYTES =
+            (int) Math.min(128L << 20, Runtime.getRuntime().maxMemory() / 16);
+
+    /** The memory for the requests that wait for a lookup or a deletion. */
+    private static final long MAX_WAITING_BYTES =
+            Math.min(32L << 20, Runtime.getRuntime().maxMemory() / 32);
+
+    private static final long MAX_RELEASE_WAIT_MILLIS = 1_000;
+    private static final Duration LOOKUP_BACKOFF = Duration.ofMillis(50);
+
+    // The limits of one page of keys.
+    private static final int PAGE_KEYS = 1_000;
+    private static final int PAGE_BYTES = 1 << 20;
+
+    private final StorageEngine engine;
+    private final LeaseLookup lookup;
+    private final Consumer<Throwable> onCorruption;
+    private final Semaphore indexBudgetBytes;
+    private final RequestMemoryBudget waitingBudget = new RequestMemoryBudget(MAX_WAITING_BYTES);
+    private final MetricGroup metrics;
+    private final Map<LeaseUpdate.Kind, Counter> events = new EnumMap<>(LeaseUpdate.Kind.class);
+
+    /** The writes between their check and their result, with the leases that they name. */
+    private final Map<CompletableFuture<Void>, Set<Bytes>> attaching = new ConcurrentHashMap<>();
+
+    /** The regions that this store leads. Written under the lock of this object. */
+    private final Map<RegionPeer, AttachmentCleaner> cleaners = new ConcurrentHashMap<>();
+
+    private final Set<RegionPeer> observed =
+            Collections.newSetFromMap(new WeakHashMap<>()); // guarded by this
+    private boolean closed; // guarded by this
+
+    /**
+     * Creates a monitor without starting a thread.
+     *
+     * @param onCorruption called if the expiry index is corrupt
+     */
+    public LeaseMonitor(
+            StorageEngine engine,
+            LeaseLookup lookup,
+            MetricGroup metrics,
+            Consumer<Throwable> onCorruption) {
+        this(engine, lookup, metrics, onCorruption, MAX_INDEX_BYTES);
+    }
+
+    /** Creates a monitor with a custom memory budget. Visible for tests. */
+    LeaseMonitor(
+            StorageEngine engine,
+            LeaseLookup lookup,
+            MetricGroup metrics,
+            Consumer<Throwable> onCorruption,
+            int maxIndexBytes) {
+        this.engine = engine;
+        this.lookup = lookup;
+        this.metrics = metrics;
+        this.onCorruption = onCorruption;
+        this.indexBudgetBytes = new Semaphore(maxIndexBytes);
+        for (LeaseUpdate.Kind kind : LeaseUpdate.Kind.values()) {
+            events.put(
+                    kind,
+                    metrics.counter(
+                            "flaredb.lease.events",
+                            "Changes of leases that the store applied as the leader",
+                            "event",
+                            kind.name().toLowerCase(Locale.ROOT)));
+        }
+        metrics.gauge(
+                "flaredb.leases",
+                "Live leases in the regions that the store leads",
+                () ->
+                        cleaners.keySet().stream()
+                                .mapToInt(region -> region.stateMachine().leaseCounts().total())
+                                .sum());
+        metrics.gauge(
+                "flaredb.lease.keys",
+                "Attached keys that the store tracks in memory as the leader",
+                () -> cleaners.values().stream().mapToInt(AttachmentCleaner::keyCount).sum());
+    }
+
+    /** Follows a replica. Call it when the replica has started and whenever its leader changes. */
+    public void onRegionChanged(RegionPeer region) {
+        var _ = currentCleaner(region);
+    }
+
+    /**
+     * Checks the leases that a write names, and then proposes the write. A {@link #release} of
+     * these leases waits for the write, so a revocation cannot miss its key.
+     *
+     * @param leaseIds the leases of other regions; the state machine checks those of its own
+     * @param propose receives null to propose {@code command}, or the command that replaces it
+     *     because a lease has ended
+     * @return fails with ServerIsBusy if a lease cannot be read
+     * @throws RegionException ServerIsBusy, if too many requests are waiting
+     */
+    public <R> CompletableFuture<R> attach(
+            Command command,
+            Set<Bytes> leaseIds,
+            Function<@Nullable Command, CompletableFuture<R>> propose) {
+        int sizeBytes = RaftCommandCodec.sizeOf(new RaftCommand.Write(command));
+        reserve(sizeBytes);
+        CompletableFuture<Void> finished = new CompletableFuture<>();
+        // Register first: a release that misses this write began after the lease had ended.
+        attaching.put(finished, leaseIds);
+        return Futures.started(() -> lookup.findEnded(leaseIds))
+                .exceptionally(failure -> {
+                    throw unavailable("cannot check the lease", failure);
+                })
+                .thenCompose(ended ->
+                        propose.apply(
+                                ended.isEmpty()
+                                        ? null
+                                        : new Command.RejectEndedLease(Collections.min(ended))))
+                .whenComplete((_, _) -> {
+                    attaching.remove(finished);
+                    waitingBudget.release(sizeBytes);
+                    finished.complete(null);
+                });
+    }
+
+    /**
+     * Deletes the keys of a lease from a region, if the lease has ended.
+     *
+     * @return false if the deletion is still running after one second. Fails with ServerIsBusy.
+     * @throws RegionException ServerIsBusy, if too many requests are waiting
+     */
+    public CompletableFuture<Boolean> release(
+            RegionPeer region, Bytes leaseId, Consistency consistency) {
+        reserve(0);
+        CompletableFuture<?>[] writes =
+                attaching.entrySet().stream()
+                        .filter(write -> write.getValue().contains(leaseId))
+                        .map(Map.Entry::getKey)
+                        .toArray(CompletableFuture[]::new);
+        return CompletableFuture.allOf(writes)
+                .thenCompose(_ -> region.readIndex(consistency)) // a deposed leader would miss keys
+                .thenCompose(_ -> {
+                    AttachmentCleaner cleaner = currentCleaner(region);
+                    if (cleaner == null) {
+                        throw RegionErrors.notLeader(region, region.state().leader());
+                    }
+                    return cleaner.release(leaseId);
+                })
+                .handle((_, failure) -> {
+                    waitingBudget.release(0);
+                    if (failure != null) {
+                        throw unavailable("cannot release the lease", failure);
+                    }
+                    return true;
+                })
+                .completeOnTimeout(false, MAX_RELEASE_WAIT_MILLIS, TimeUnit.MILLISECONDS);
+    }
+
+    /**
+     * Reads one page of the keys that are attached to a lease. May read from disk.
+     *
+     * @param range must lie within one region of this store
+     * @param visible selects the keys to return. The resume key reveals no other key.
+     */
+    public ScanPage<Bytes> keys(Bytes leaseId, KeyRange range, Predicate<Bytes> visible) {
+        List<Bytes> found = new ArrayList<>();
+        Bytes start = range.isEmpty() ? null : range.startInclusive();
+        while (start != null) {
+            ScanPage<Bytes> page = attachedKeys(leaseId, new KeyRange(start, range.endExclusive()));
+            for (Bytes key : page.entries()) {
+                if (visible.test(key)) {
+                    if (found.size() == PAGE_KEYS) {
+                        return new ScanPage<>(found, key);
+                    }
+                    found.add(key);
+                }
+            }
+            start = page.resumeKey();
+        }
+        return new ScanPage<>(found, null);
+    }
+
+    private ScanPage<Bytes> attachedKeys(Bytes leaseId, KeyRange range) {
+        KeyExpiry attached = new KeyExpiry.Attached(leaseId);
+        List<Bytes> indexed =
+                cleaners.entrySet().stream()
+                        .filter(led ->
+                                led.getKey().range().contains(range.startInclusive())
+                                        && led.getValue().isCurrent())
+                        .findFirst()
+                        .map(led -> led.getValue().keys(leaseId, range, PAGE_KEYS + 1))
+                        .orElse(null);
+        if (indexed != null) {
+            return new ScanPage<>(
+                    indexed.stream()
+                            .limit(PAGE_KEYS)
+                            .filter(key -> attached.equals(engine.getHeader(key).expiry()))
+                            .toList(),
+                    indexed.size() > PAGE_KEYS ? indexed.getLast() : null);
+        }
+        ScanPage<ExpiryEntry> page = engine.scanExpiries(range, PAGE_KEYS, PAGE_BYTES);
+        return new ScanPage<>(
+                page.entries().stream()
+                        .filter(entry -> entry.expiry().equals(attached))
+                        .map(ExpiryEntry::key)
+                        .toList(),
+                page.resumeKey());
+    }
+
+    /** Returns the cleaner of a replica's current term, or null unless the replica leads. */
+    private synchronized @Nullable AttachmentCleaner currentCleaner(RegionPeer region) {
+        if (observed.add(region)) {
+            region.stateMachine().addExpiryObserver(new ReplicaObserver(region));
+        }
+        AttachmentCleaner current = cleaners.get(region);
+        if (current != null && current.isCurrent()) {
+            return current;
+        }
+        // A removed replica reports no change, so this also covers the other regions.
+        for (var led : List.copyOf(cleaners.entrySet())) {
+            if (!led.getValue().isCurrent() && cleaners.remove(led.getKey(), led.getValue())) {
+                led.getValue().close();
+            }
+        }
+        GroupState state = region.state();
+        if (closed || state.role() != GroupState.Role.LEADER) {
+            return null;
+        }
+        AttachmentCleaner cleaner =
+                new AttachmentCleaner(
+                        engine, region, state.term(), lookup, indexBudgetBytes, onCorruption);
+        AttachmentCleaner replaced = cleaners.put(region, cleaner);
+        cleaner.start();
+        if (replaced != null) {
+            replaced.close();
+        }
+        return cleaner;
+    }
+
+    private void reserve(int sizeBytes) {
+        if (!waitingBudget.tryReserve(sizeBytes)) {
+            throw RegionErrors.serverIsBusy();
+        }
+    }
+
+    /**
+     * The error of a lease's region must not make the client change its route to the key's region.
+     */
+    private static RegionException unavailable(String action, Throwable failure) {
+        Throwable cause = Futures.unwrap(failure);
+        return RegionErrors.serverIsBusy(
+                LOOKUP_BACKOFF,
+                action
+                        + ": "
+                        + Objects.requireNonNullElse(
+                                cause.getMessage(), "its region has not responded"));
+    }
+
+    /** Stops the cleanup and removes the metrics. Idempotent. */
+    @Override
+    public synchronized void close() {
+        closed = true;
+        metrics.close();
+        cleaners.values().forEach(AttachmentCleaner::close);
+        cleaners.clear();
+    }
+
+    /** Receives the changes of one replica, whether it leads or follows. */
+    private final class ReplicaObserver implements ExpiryObserver {
+        private final RegionPeer region;
+
+        ReplicaObserver(RegionPeer region) {
+            this.region = region;
+        }
+
+        @Override
+        public void onExpiryUpdates(List<ExpiryUpdate> updates) {
+            AttachmentCleaner cleaner = cleaners.get(region);
+            if (cleaner != null) {
+                cleaner.update(updates);
+            }
+        }
+
+        @Override
+        public void onLeaseUpdates(List<LeaseUpdate> updates) {
+            boolean isLeader = cleaners.containsKey(region);
+            for (LeaseUpdate update : updates) {
+                if (isLeader) {
+                    Objects.requireNonNull(events.get(update.kind())).increment();
+                }
+                // An applied end is committed, so no read is needed, even on a follower.
+                if (update.hasEnded()) {
+                    cleaners.values().forEach(cleaner -> cleaner.onEnded(update.leaseId()));
+                }
+            }
+        }
+    }
+}

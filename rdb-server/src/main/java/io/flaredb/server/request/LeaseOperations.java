@@ -1,0 +1,216 @@
+package io.flaredb.server.request;
+
+import static io.flaredb.client.spi.KvMessageMapper.toProto;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.lease.LeaseRecord;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseGetRequest;
+import io.flaredb.proto.kv.LeaseGetResponse;
+import io.flaredb.proto.kv.LeaseGrantRequest;
+import io.flaredb.proto.kv.LeaseGrantResponse;
+import io.flaredb.proto.kv.LeaseKeepAliveRequest;
+import io.flaredb.proto.kv.LeaseKeepAliveResponse;
+import io.flaredb.proto.kv.LeaseKeysRequest;
+import io.flaredb.proto.kv.LeaseKeysResponse;
+import io.flaredb.proto.kv.LeaseReleaseRequest;
+import io.flaredb.proto.kv.LeaseReleaseResponse;
+import io.flaredb.proto.kv.LeaseRevokeRequest;
+import io.flaredb.proto.kv.LeaseRevokeResponse;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.rpc.auth.KeyAccess;
+import io.flaredb.rpc.auth.Privileges;
+import io.flaredb.rpc.version.ClusterFeature;
+import io.flaredb.server.lease.LeaseMonitor;
+import io.flaredb.storage.engine.StorageEngine;
+import java.nio.ByteBuffer;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The entries of the lease RPCs in the table of {@link KvOperations}. A lease is protected by its
+ * owner instead of by key permissions. Thread-safe.
+ */
+final class LeaseOperations {
+    static final int MAX_LEASES_PER_REGION = 200_000;
+
+    /** Applies to each region. */
+    static final int MAX_LEASES_PER_USER = 20_000;
+
+    /** The approximate heap size of each lease ID in a request. */
+    private static final int ID_HEAP_BYTES = 64;
+
+    private final StorageEngine engine;
+    private final KvAuthorizer authorizer;
+    private final LeaseMonitor monitor;
+
+    LeaseOperations(StorageEngine engine, KvAuthorizer authorizer, LeaseMonitor monitor) {
+        this.engine = engine;
+        this.authorizer = authorizer;
+        this.monitor = monitor;
+    }
+
+    void addTo(KvOperations table) {
+        ClusterFeature feature = ClusterFeature.EXPIRY_AND_WATCH;
+        table.register(KvMethod.LEASE_GRANT, feature, LeaseOperations::grant);
+        table.register(KvMethod.LEASE_KEEP_ALIVE, feature, this::keepAlive);
+        table.register(KvMethod.LEASE_REVOKE, feature, this::revoke);
+        table.register(KvMethod.LEASE_GET, feature, this::get);
+        table.register(KvMethod.LEASE_KEYS, feature, this::keys);
+        table.register(KvMethod.LEASE_RELEASE, feature, (request, _) -> release(request));
+    }
+
+    private static KvOperation<LeaseGrantResponse> grant(
+            LeaseGrantRequest request, CallerIdentity caller) {
+        KvRequestValidator.rejectIfPresent(ExpiryLimits.leaseTtlProblem(request.getTtlMs()));
+        Bytes prefix = idPrefix(request);
+        String owner = caller.userName();
+        return new KvOperation.Write<>(
+                KeyAccess.WRITE,
+                new KeyScope.Routing(KeyScope.of(prefix)),
+                new Command.GrantLease(
+                        ByteBuffer.wrap(prefix.unsafeArray()).getLong(),
+                        request.getTtlMs(),
+                        owner.isEmpty() ? MAX_LEASES_PER_REGION : MAX_LEASES_PER_USER,
+                        MAX_LEASES_PER_REGION,
+                        owner),
+                request.getRequestId(),
+                (result, _) -> ResponseMapper.leaseGrant(result));
+    }
+
+    private static Bytes idPrefix(LeaseGrantRequest request) {
+        int size = request.getIdPrefix().size();
+        if (size == 0 && request.getContext().getRegionId() == 0) {
+            return Bytes.wrap(
+                    new byte[ExpiryLimits.LEASE_ID_PREFIX_BYTES]); // the forwarder chooses one
+        }
+        if (size != ExpiryLimits.LEASE_ID_PREFIX_BYTES) {
+            throw new IllegalArgumentException(
+                    "lease ID prefix is %d bytes; it must be %d random bytes"
+                            .formatted(size, ExpiryLimits.LEASE_ID_PREFIX_BYTES));
+        }
+        return Bytes.wrap(request.getIdPrefix().toByteArray());
+    }
+
+    private KvOperation<LeaseKeepAliveResponse> keepAlive(
+            LeaseKeepAliveRequest request, CallerIdentity caller) {
+        KvMethod<?, ?> method = KvMethod.LEASE_KEEP_ALIVE;
+        List<Bytes> leaseIds = leaseIds(request.getLeaseIdsList());
+        return new KvOperation.Write<>(
+                KeyAccess.WRITE,
+                scopeOf(leaseIds),
+                new Command.RenewLeases(leaseIds, requester(method, caller)),
+                RequestId.getDefaultInstance(),
+                (result, _) -> ResponseMapper.leaseKeepAlive(permitted(method, caller, result)));
+    }
+
+    private KvOperation<LeaseRevokeResponse> revoke(
+            LeaseRevokeRequest request, CallerIdentity caller) {
+        KvMethod<?, ?> method = KvMethod.LEASE_REVOKE;
+        Bytes leaseId = leaseId(request.getLeaseId());
+        return new KvOperation.Write<>(
+                KeyAccess.WRITE,
+                scopeOf(List.of(leaseId)),
+                new Command.RevokeLease(leaseId, requester(method, caller)),
+                request.getRequestId(),
+                (result, _) -> ResponseMapper.leaseRevoke(permitted(method, caller, result)));
+    }
+
+    private KvOperation<LeaseGetResponse> get(LeaseGetRequest request, CallerIdentity caller) {
+        List<Bytes> leaseIds = leaseIds(request.getLeaseIdsList());
+        String requester = requester(KvMethod.LEASE_GET, caller);
+        return new KvOperation.Read<>(
+                scopeOf(leaseIds),
+                ID_HEAP_BYTES * leaseIds.size(),
+                null,
+                region -> {
+                    var response = LeaseGetResponse.newBuilder();
+                    for (Bytes leaseId : leaseIds) {
+                        Bytes stored = engine.getLease(leaseId);
+                        LeaseRecord lease = stored == null ? null : LeaseRecord.decode(stored);
+                        if (lease != null && !lease.isAccessibleTo(requester)) {
+                            throw authorizer.denyLease(KvMethod.LEASE_GET, caller, leaseId);
+                        }
+                        response.addLeases(ResponseMapper.leaseStatus(lease, region.clock()));
+                    }
+                    return response.build();
+                });
+    }
+
+    /** Needs no owner, because a read of each returned key also reveals its lease. */
+    private KvOperation<LeaseKeysResponse> keys(LeaseKeysRequest request, CallerIdentity caller) {
+        Bytes leaseId = leaseId(request.getLeaseId());
+        KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
+        Privileges privileges = authorizer.privilegesOf(KvMethod.LEASE_KEYS, caller);
+        return new KvOperation.Read<>(
+                scopeOf(range),
+                request.getSerializedSize(),
+                null,
+                region ->
+                        ResponseMapper.leaseKeys(
+                                monitor.keys(
+                                        leaseId,
+                                        range.intersect(region.range()),
+                                        key -> privileges.allows(KeyAccess.READ, key))));
+    }
+
+    /** Needs no permission, because it only hastens a deletion that is certain. */
+    private static KvOperation<LeaseReleaseResponse> release(LeaseReleaseRequest request) {
+        Bytes leaseId = leaseId(request.getLeaseId());
+        KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
+        return new KvOperation.Release<>(
+                scopeOf(range),
+                leaseId,
+                (region, finished) ->
+                        finished
+                                ? LeaseReleaseResponse.getDefaultInstance()
+                                : LeaseReleaseResponse.newBuilder()
+                                        .setResumeKey(
+                                                toProto(
+                                                        range.intersect(region.range())
+                                                                .startInclusive()))
+                                        .build());
+    }
+
+    /** Returns the name of the caller, or null if the caller may access every lease. */
+    private @Nullable String requester(KvMethod<?, ?> method, CallerIdentity caller) {
+        return authorizer.privilegesOf(method, caller).isClusterAdmin() ? null : caller.name();
+    }
+
+    private CommandResult permitted(
+            KvMethod<?, ?> method, CallerIdentity caller, CommandResult result) {
+        if (result instanceof CommandResult.LeaseDenied(Bytes leaseId)) {
+            throw authorizer.denyLease(method, caller, leaseId);
+        }
+        return result;
+    }
+
+    private static List<Bytes> leaseIds(List<ByteString> leaseIds) {
+        if (leaseIds.isEmpty() || leaseIds.size() > SizeLimits.MAX_BATCH_ENTRIES) {
+            throw new IllegalArgumentException(
+                    "request has %d lease IDs; it must have between 1 and %d"
+                            .formatted(leaseIds.size(), SizeLimits.MAX_BATCH_ENTRIES));
+        }
+        return leaseIds.stream().map(LeaseOperations::leaseId).toList();
+    }
+
+    private static Bytes leaseId(ByteString leaseId) {
+        KvRequestValidator.rejectIfPresent(ExpiryLimits.leaseIdProblem(leaseId.size()));
+        return Bytes.wrap(leaseId.toByteArray());
+    }
+
+    private static KeyScope scopeOf(List<Bytes> leaseIds) {
+        return new KeyScope.Routing(new KeyScope.Keys(leaseIds));
+    }
+
+    private static KeyScope scopeOf(KeyRange range) {
+        return new KeyScope.Routing(new KeyScope.ScanRange(range, false));
+    }
+}
