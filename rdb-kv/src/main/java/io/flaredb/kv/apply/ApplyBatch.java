@@ -57,7 +57,12 @@ public final class ApplyBatch implements AutoCloseable {
         this.observer = observer;
         this.leases = new LeaseExecutor(storage, range, leaseCounts);
         this.executor =
-new CommandExecutor ( storage , leases , region , range , observer != null && isWatched ( ) ? changes : null ) ; 
+                new CommandExecutor(
+                        storage,
+                        leases,
+                        region,
+                        range,
+                        observer != null && isWatched() ? changes : null);
     }
 
     /**

@@ -29,6 +29,8 @@ final class ModelStore {
     CommandResult apply(Command command) {
         applied++;
         return switch (command) {
+            case Command.LeaseCommand _ ->
+                    throw new IllegalArgumentException("the model has no leases");
             case Command.RawPut(var key, var value) -> {
                 raw.put(key, value);
                 yield new CommandResult.Written();

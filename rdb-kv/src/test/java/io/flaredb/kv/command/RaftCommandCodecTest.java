@@ -69,6 +69,11 @@ class RaftCommandCodecTest {
                 new RaftCommand.ExpireSessions(1_700_000_000_000L),
                 new RaftCommand.RaiseVersionBase(-2),
                 new RaftCommand.MarkWatched(),
+                new RaftCommand.Write(new Command.GrantLease(-1, 1_000, 5, 9, "zoë")),
+                new RaftCommand.Write(
+                        new Command.RenewLeases(List.of(Bytes.wrap(new byte[16])), "alice")),
+                new RaftCommand.Write(new Command.RevokeLease(Bytes.wrap(new byte[16]), null)),
+                new RaftCommand.Write(new Command.ExpireLeases(List.of(Bytes.wrap(new byte[16])))),
                 new RaftCommand.RenewVersions(List.of(KEY, Bytes.utf8("other"))),
                 new RaftCommand.ExpireAllSessions(1_700_000_000_000L),
                 new RaftCommand.UpdateRegion(Bytes.utf8("region")),

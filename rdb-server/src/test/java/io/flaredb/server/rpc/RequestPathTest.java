@@ -174,7 +174,9 @@ class RequestPathTest {
     @EnumSource
     void everyMethodIsExecutedAndAuthorized(Transport transport) {
         for (KvMethod<?, ?> method : KvMethod.values()) {
-            if (transport != Transport.STREAM || method.batching() != null) {
+            // LeaseAccessTest covers the lease methods, which need no key permission.
+            if (!method.name().startsWith("Lease")
+                    && (transport != Transport.STREAM || method.batching() != null)) {
                 assertExecutedAndAuthorized(transport, method);
             }
         }
