@@ -18,6 +18,7 @@ import io.flaredb.cli.kv.CasCommand;
 import io.flaredb.cli.kv.LeaseCommand;
 import io.flaredb.cli.kv.RawCommand;
 import io.flaredb.cli.kv.TsoCommand;
+import io.flaredb.cli.kv.WatchCommand;
 import io.flaredb.cli.node.InitCommand;
 import io.flaredb.cli.node.NodeCommand;
 import io.flaredb.cli.tls.CertCommand;
@@ -45,6 +46,7 @@ final class Subcommands {
                     RawCommand.class,
                     CasCommand.class,
                     LeaseCommand.class,
+                    WatchCommand.class,
                     TsoCommand.class,
                     StatusCommand.class,
                     HealthCommand.class,

@@ -64,7 +64,7 @@ final class EmbeddedBackend implements Backend {
 
     @Override
     public WatchTransport watches() {
-        return (key, request, deadline) -> requiresCluster();
+        return new EmbeddedWatchTransport(node.watches(), kv, retry);
     }
 
     @Override

@@ -57,6 +57,7 @@ public final class StoreServer implements AutoCloseable {
     private final AtomicBoolean failed = new AtomicBoolean();
     private final StoreNode node;
     private final KvService kvService;
+    private final WatchService watchService;
     private final RpcServer server;
     private final ServerAddress address;
     private final AddressVerifier addressVerifier;
@@ -104,7 +105,8 @@ public final class StoreServer implements AutoCloseable {
         kvService = new KvService(node.handler(), options.readLimits().maxUnsentBytes(), loops);
         List<BindableService> services = new ArrayList<>(otherServices);
         services.add(checkingTargetHost(kvService, requested.advertised()));
-        services.add(checkingTargetHost(new WatchService(node.watches()), requested.advertised()));
+        watchService = new WatchService(node.watches());
+        services.add(checkingTargetHost(watchService, requested.advertised()));
         try {
             // Listen before joining, because the store registers its actual port. Until it has
             // joined, the node has no regions to serve.
@@ -341,7 +343,7 @@ public final class StoreServer implements AutoCloseable {
                             node::hasQuorum);
 
                     node.handler().forwardWith(proxy);
-
+                    watchService.forwardWith(proxy.newWatchProxy(options.watchLimits()));
                     return true;
                 }
                 if (bootstrapTimeout != null

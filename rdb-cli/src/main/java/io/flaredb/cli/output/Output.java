@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** Writes a command's result to stdout in the requested format and encoding. */
 public final class Output {
@@ -14,6 +15,7 @@ public final class Output {
     private final CliEnvironment environment;
     private final OutputFormat format;
     private final Encoding encoding;
+    private @Nullable JsonFormat json; // created on first use, because loading it is slow
 
     record Listing(List<Object> entries, int count) {}
 
@@ -39,7 +41,10 @@ public final class Output {
 
     /** Writes a complete JSON result; see {@link JsonFormat}. */
     public void json(Object result) {
-        line(new JsonFormat(encoding).format(result));
+        if (json == null) {
+            json = new JsonFormat(encoding);
+        }
+        line(json.format(result));
     }
 
     /** Reports success without data: {@code {"<field>":true}} in JSON, and nothing in text. */

@@ -30,6 +30,7 @@ import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.RequestFailure.Code;
 import io.flaredb.server.request.RequestForwarder;
 import io.flaredb.server.request.Responder;
+import io.flaredb.server.watch.WatchLimits;
 import io.grpc.ChannelCredentials;
 import io.grpc.Context;
 import java.time.Duration;
@@ -81,6 +82,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
 
     private final RequestMemoryBudget budget;
     private final int maxResponseBytes;
+    private volatile @Nullable WatchProxy watches;
     private volatile long clusterId;
     private volatile boolean closed;
 
@@ -126,6 +128,17 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     /** Returns a sender for the reads that the store makes itself, as a node. */
     public KvSender reader() {
         return cluster.kv();
+    }
+
+    /**
+     * Creates the proxy for watches, which shares the routes and connections of this proxy and is
+     * closed with it. Call it once, after {@link #bindTo}.
+     */
+    public WatchProxy newWatchProxy(WatchLimits limits) {
+        WatchProxy created =
+                new WatchProxy(cluster, timer, limits, error -> classify(KvMethod.CAS_SCAN, error));
+        watches = created;
+        return created;
     }
 
     @Override
@@ -290,6 +303,10 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     public void close() {
         closed = true;
         budget.close();
+        WatchProxy watchProxy = watches;
+        if (watchProxy != null) {
+            watchProxy.close();
+        }
         Deadline grace = Deadline.after(STOP_GRACE);
         while (!budget.isEmpty() && !grace.isExpired()) {
             LockSupport.parkNanos(POLL_INTERVAL_NANOS);

@@ -52,6 +52,11 @@ record OnBehalfOfSender(CallerIdentity user, KvSender sender) implements KvSende
     }
 
     private RegionRef withUser(RegionRef region) {
+        return withUser(region, user);
+    }
+
+    /** Returns the region with a request context that names the user. */
+    static RegionRef withUser(RegionRef region, CallerIdentity user) {
         return new UserRegion(
                 region.regionId(),
                 region.range(),

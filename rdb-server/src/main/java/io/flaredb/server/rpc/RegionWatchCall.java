@@ -9,31 +9,15 @@ import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.server.watch.WatchSink;
 import io.flaredb.server.watch.WatchStream;
 import io.grpc.MethodDescriptor;
-import io.grpc.MethodDescriptor.Marshaller;
-import io.grpc.Status;
-import io.grpc.StatusRuntimeException;
 import io.grpc.stub.ServerCallStreamObserver;
-import java.io.InputStream;
 
 /** Adapts a {@code WatchRegion} call to the watch handler. */
 final class RegionWatchCall implements WatchSink {
-    /**
-     * A response that resets its stream. Closing a call would queue the status behind the unsent
-     * data. A gRPC server resets a stream, and drops that data, only if a marshaller throws.
-     */
     private static final WatchRegionResponse RESET = WatchRegionResponse.newBuilder().build();
 
-    private static final StatusRuntimeException STALLED =
-            Status.UNAVAILABLE
-                    .withDescription("the client does not read its watch stream")
-                    .asRuntimeException();
-
     /** The descriptor under which the method must be bound. */
-    static final MethodDescriptor<WatchRegionRequest, WatchRegionResponse> METHOD = resettable();
-
-    static {
-        STALLED.setStackTrace(new StackTraceElement[0]); // gRPC logs the exception
-    }
+    static final MethodDescriptor<WatchRegionRequest, WatchRegionResponse> METHOD =
+            StreamReset.resettable(FlareWatchGrpc.getWatchRegionMethod(), RESET);
 
     private final ServerCallStreamObserver<WatchRegionResponse> call;
 
@@ -52,27 +36,6 @@ final class RegionWatchCall implements WatchSink {
                 handler.open(request, CallerIdentity.current(), new RegionWatchCall(call));
         call.setOnReadyHandler(stream::onReady);
         call.setOnCancelHandler(stream::cancel);
-    }
-
-    private static MethodDescriptor<WatchRegionRequest, WatchRegionResponse> resettable() {
-        var method = FlareWatchGrpc.getWatchRegionMethod();
-        Marshaller<WatchRegionResponse> responses =
-                new Marshaller<>() {
-                    @Override
-                    @SuppressWarnings("ReferenceEquality")
-                    public InputStream stream(WatchRegionResponse response) {
-                        if (response == RESET) {
-                            throw STALLED;
-                        }
-                        return method.streamResponse(response);
-                    }
-
-                    @Override
-                    public WatchRegionResponse parse(InputStream response) {
-                        return method.parseResponse(response);
-                    }
-                };
-        return method.toBuilder(method.getRequestMarshaller(), responses).build();
     }
 
     @Override

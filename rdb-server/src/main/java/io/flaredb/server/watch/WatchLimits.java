@@ -50,7 +50,8 @@ public record WatchLimits(
         return new WatchLimits(historyBytes, value, maxUnsentBytes, progressInterval, stallTimeout);
     }
 
-    int maxWatchesPerUser() {
+    /** Returns the share of {@link #maxWatches} that one authenticated user may have. */
+    public int maxWatchesPerUser() {
         return Math.ceilDiv(maxWatches, 2);
     }
 }

@@ -1,0 +1,309 @@
+package io.flaredb.server.proxy;
+
+import static io.flaredb.client.spi.KvMessageMapper.toBytes;
+import static io.flaredb.client.spi.KvMessageMapper.toProto;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.spi.WatchTransport;
+import io.flaredb.client.watch.WatchCursor;
+import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.client.watcher.RangeWatcher;
+import io.flaredb.client.watcher.WatchConsumer;
+import io.flaredb.client.watcher.WatchManager;
+import io.flaredb.proto.kv.WatchEventType;
+import io.flaredb.proto.kv.WatchNotification;
+import io.flaredb.proto.kv.WatchRequest;
+import io.flaredb.proto.kv.WatchResponse;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.watch.WatchStream;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Converts the events of one watcher into the responses of a {@code Watch} call. Thread-safe.
+ *
+ * <p>While the client is not reading, the watch is suspended: it closes its watcher, which frees
+ * the buffers of the region streams, and keeps only a cursor.
+ */
+final class ForwardedWatch implements WatchStream {
+    private static final Duration START_TIMEOUT = Duration.ofSeconds(5);
+    private static final long TICK_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** After this many ticks without a response, the watch sends its cursor or is suspended. */
+    private static final int IDLE_TICKS = 2;
+
+    /** This store may be partitioned, so the client must be able to try another node. */
+    private static final int MAX_DISCONNECTED_TICKS = 10;
+
+    /** A response ends with the event that reaches this size. */
+    private static final int RESPONSE_BYTES = 256 * 1024;
+
+    /** The limit on the number of watches bounds the memory of smaller responses. */
+    private static final int LARGE_RESPONSE_BYTES = 8 * 1024;
+
+    private final WatchProxy proxy;
+    private final WatchManager manager;
+    private final WatchTransport transport;
+    private final Timer timer;
+    private final Function<Throwable, RequestFailure> classifier;
+    private final CallerIdentity caller;
+    private final WatchProxy.Call call;
+
+    // The following fields are guarded by this.
+    private final WatchResponse.Builder response = WatchResponse.newBuilder();
+    private int responseBytes;
+    private @Nullable Upstream upstream; // null while suspended
+    private @Nullable WatchCursor cursor; // after the last event; null until established
+    private @Nullable RequestFailure unsentFailure; // waits until the client has read everything
+    private int idleTicks;
+    private boolean ended;
+
+    ForwardedWatch(
+            WatchProxy proxy,
+            WatchManager manager,
+            WatchTransport transport,
+            Timer timer,
+            Function<Throwable, RequestFailure> classifier,
+            CallerIdentity caller,
+            WatchProxy.Call call) {
+        this.proxy = proxy;
+        this.manager = manager;
+        this.transport = transport;
+        this.timer = timer;
+        this.classifier = classifier;
+        this.caller = caller;
+        this.call = call;
+    }
+
+    CallerIdentity caller() {
+        return caller;
+    }
+
+    synchronized void start(WatchRequest request) {
+        try {
+            KeyRange range =
+                    new KeyRange(
+                            bound("start_key", request.getStartKey()),
+                            bound("end_key", request.getEndKey()));
+            WatchCursor from =
+                    request.getCursor().isEmpty() ? null : WatchCursor.parse(request.getCursor());
+            if (!ended) {
+                startUpstream(range, new WatchOptions(request.getInitialState(), from));
+                timer.after(TICK_NANOS, this::tick);
+            }
+        } catch (InvalidRequestException e) {
+            fail(classifier.apply(e));
+        }
+    }
+
+    private static Bytes bound(String field, ByteString key) {
+        if (key.size() > SizeLimits.MAX_BOUND_BYTES) {
+            throw new InvalidRequestException(
+                    "%s is %d bytes; the maximum is %d"
+                            .formatted(field, key.size(), SizeLimits.MAX_BOUND_BYTES));
+        }
+        return toBytes(key);
+    }
+
+    private void startUpstream(KeyRange range, WatchOptions options) {
+        Upstream started = new Upstream(range, options);
+        upstream = started;
+        started.watcher
+                .start(Deadline.after(START_TIMEOUT))
+                .whenComplete((_, error) -> {
+                    if (error != null) {
+                        started.onError(error);
+                    }
+                });
+    }
+
+    private void closeUpstream() {
+        Upstream closing = upstream;
+        upstream = null;
+        if (closing != null) {
+            closing.watcher.close();
+        }
+    }
+
+    private synchronized void tick() {
+        if (ended || timer.isClosed()) {
+            return;
+        }
+        if (upstream != null
+                && upstream.disconnection != null
+                && ++upstream.disconnectedTicks >= MAX_DISCONNECTED_TICKS) {
+            fail(classifier.apply(new UnavailableException(upstream.disconnection)));
+        } else if (cursor != null && ++idleTicks >= IDLE_TICKS) {
+            if (call.isReady()) {
+                onReady(); // gRPC's own notification may still be queued
+                send();
+            } else {
+                closeUpstream();
+            }
+        }
+        timer.after(TICK_NANOS, this::tick);
+    }
+
+    /** Sends the collected events, if any, with the cursor. */
+    private void send() {
+        if (ended) {
+            return;
+        }
+        WatchResponse next = response.setCursor(Objects.requireNonNull(cursor).toString()).build();
+        response.clear();
+        responseBytes = 0;
+        idleTicks = 0;
+        call.send(next);
+        int bytes = next.getSerializedSize();
+        if (bytes >= LARGE_RESPONSE_BYTES && !call.isReady() && !proxy.onUnsent(this, bytes)) {
+            closeUpstream();
+        }
+    }
+
+    @Override
+    public synchronized void onReady() {
+        if (ended || !call.isReady()) {
+            return;
+        }
+        proxy.onSent(this);
+        if (unsentFailure != null) {
+            fail(unsentFailure);
+        } else if (upstream != null) {
+            upstream.watcher.resume();
+        } else if (cursor != null) {
+            startUpstream(cursor.state().range(), WatchOptions.DEFAULT.from(cursor));
+        }
+    }
+
+    /** Ends the call with a status, after the client has read the responses that were sent. */
+    synchronized void fail(RequestFailure failure) {
+        if (ended) {
+            return;
+        }
+        if (cursor == null || call.isReady()) {
+            cancel();
+            call.fail(failure);
+        } else {
+            closeUpstream();
+            unsentFailure = failure;
+        }
+    }
+
+    synchronized void reset() {
+        if (!ended) {
+            cancel();
+            call.reset();
+        }
+    }
+
+    @Override
+    public synchronized void cancel() {
+        ended = true;
+        closeUpstream();
+        proxy.release(this);
+    }
+
+    private static WatchNotification toMessage(WatchEvent event) {
+        WatchNotification.Builder message = WatchNotification.newBuilder();
+        if (event instanceof WatchEvent.Change change) {
+            message.setKey(toProto(change.key())).setVersion(change.version());
+        }
+        WatchEventType type =
+                switch (event) {
+                    case WatchEvent.Put put -> {
+                        message.setValue(toProto(put.value())).setInitial(put.initial());
+                        yield WatchEventType.WATCH_EVENT_TYPE_PUT;
+                    }
+                    case WatchEvent.Delete _ -> WatchEventType.WATCH_EVENT_TYPE_DELETE;
+                    case WatchEvent.Expire _ -> WatchEventType.WATCH_EVENT_TYPE_EXPIRE;
+                    case WatchEvent.Resync resync -> {
+                        message.setKey(toProto(resync.range().startInclusive()))
+                                .setEndKey(toProto(resync.range().endExclusive()));
+                        yield WatchEventType.WATCH_EVENT_TYPE_RESYNC;
+                    }
+                    case WatchEvent.Synced _ -> WatchEventType.WATCH_EVENT_TYPE_SYNCED;
+                };
+        return message.setType(type).setCursor(event.cursor().toString()).build();
+    }
+
+    /** One run of the watcher. Its callbacks have no effect after it has been closed. */
+    private final class Upstream implements WatchConsumer {
+        private final RangeWatcher watcher;
+        private @Nullable String disconnection; // the reason, while a region is unreachable
+        private int disconnectedTicks;
+
+        Upstream(KeyRange range, WatchOptions options) {
+            this.watcher = manager.newWatcher(transport, range, options, this);
+        }
+
+        @Override
+        public boolean isReady() {
+            return call.isReady();
+        }
+
+        @Override
+        public void onEvent(WatchEvent event) {
+            WatchNotification message = toMessage(event);
+            synchronized (ForwardedWatch.this) {
+                if (upstream == this) {
+                    cursor = event.cursor();
+                    response.addEvents(message);
+                    responseBytes += message.getSerializedSize();
+                    if (responseBytes >= RESPONSE_BYTES) {
+                        send();
+                    }
+                }
+            }
+        }
+
+        @Override
+        public void onProgress(WatchCursor reached) {
+            synchronized (ForwardedWatch.this) {
+                if (upstream == this) {
+                    boolean isFirst = cursor == null;
+                    cursor = reached;
+                    if (isFirst || responseBytes > 0) {
+                        send();
+                    }
+                }
+            }
+        }
+
+        @Override
+        public void onDisconnected(FlareDbException cause) {
+            synchronized (ForwardedWatch.this) {
+                disconnection = cause.getMessage();
+                disconnectedTicks = 0;
+            }
+        }
+
+        @Override
+        public void onReconnected() {
+            synchronized (ForwardedWatch.this) {
+                disconnection = null;
+            }
+        }
+
+        @Override
+        public void onError(Throwable error) {
+            synchronized (ForwardedWatch.this) {
+                if (upstream == this) {
+                    fail(classifier.apply(error));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,175 @@
+package io.flaredb.server.proxy;
+
+import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.client.spi.Backend;
+import io.flaredb.client.spi.WatchTransport;
+import io.flaredb.client.watcher.WatchManager;
+import io.flaredb.proto.kv.WatchRequest;
+import io.flaredb.proto.kv.WatchResponse;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.flaredb.server.request.RequestFailure;
+import io.flaredb.server.request.RequestFailure.Code;
+import io.flaredb.server.watch.WatchLimits;
+import io.flaredb.server.watch.WatchStream;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.SequencedMap;
+import java.util.Set;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Serves the {@code Watch} RPC by running the Java client's watcher on behalf of the caller. The
+ * leaders of the regions authorize the watch. This class bounds the number of forwarded watches and
+ * the memory of their unsent responses. Thread-safe.
+ */
+public final class WatchProxy {
+    /** The assumed size of the region responses that one stalled watch buffers. */
+    private static final long BUFFERED_BYTES_PER_WATCH = 4L << 20;
+
+    private static final RequestFailure SHUTTING_DOWN =
+            new RequestFailure(
+                    Code.UNAVAILABLE, "the store is shutting down; resume on another node", null);
+
+    private final Backend cluster;
+    private final WatchManager manager;
+    private final Timer timer;
+    private final WatchLimits limits;
+    private final Function<Throwable, RequestFailure> classifier;
+
+    // The following fields are guarded by this.
+    private final Set<ForwardedWatch> watches = new HashSet<>();
+    private final Map<String, Integer> countByUser = new HashMap<>();
+    private final SequencedMap<ForwardedWatch, Long> unsent = new LinkedHashMap<>(); // oldest first
+    private long unsentBytes;
+    private boolean closed;
+
+    /** The transport of one {@code Watch} call. No method may block. */
+    public interface Call {
+        /** Returns whether all responses have been sent. {@link WatchStream#onReady} follows. */
+        boolean isReady();
+
+        void send(WatchResponse response);
+
+        void fail(RequestFailure failure);
+
+        /** Ends the call and discards its unsent response. */
+        void reset();
+    }
+
+    WatchProxy(
+            Backend cluster,
+            Timer timer,
+            WatchLimits limits,
+            Function<Throwable, RequestFailure> classifier) {
+        this.cluster = cluster;
+        this.manager = new WatchManager(cluster, timer, ClientMetrics.NONE);
+        this.timer = timer;
+        this.limits = limits;
+        this.classifier = classifier;
+    }
+
+    /** Starts a watch, and reports everything to the call, including an invalid request. */
+    public WatchStream open(WatchRequest request, CallerIdentity caller, Call call) {
+        ForwardedWatch watch =
+                new ForwardedWatch(
+                        this, manager, transportFor(caller), timer, classifier, caller, call);
+        RequestFailure rejection = admit(watch);
+        if (rejection == null) {
+            watch.start(request);
+        } else {
+            watch.fail(rejection);
+        }
+        return watch;
+    }
+
+    private WatchTransport transportFor(CallerIdentity caller) {
+        WatchTransport transport = cluster.watches();
+        if (caller.kind() != CallerIdentity.Kind.USER) {
+            return transport;
+        }
+        return (key, request, deadline) ->
+                transport.open(
+                        key,
+                        region -> request.apply(OnBehalfOfSender.withUser(region, caller)),
+                        deadline);
+    }
+
+    private synchronized @Nullable RequestFailure admit(ForwardedWatch watch) {
+        if (closed) {
+            return SHUTTING_DOWN;
+        }
+        if (watches.size() >= limits.maxWatches()) {
+            return tooMany("the store forwards " + watches.size());
+        }
+        CallerIdentity caller = watch.caller();
+        if (caller.kind() == CallerIdentity.Kind.USER) {
+            int own = countByUser.getOrDefault(caller.name(), 0);
+            if (own >= limits.maxWatchesPerUser()) {
+                return tooMany("the store forwards %d for user %s".formatted(own, caller.name()));
+            }
+            countByUser.put(caller.name(), own + 1);
+        }
+        watches.add(watch);
+        return null;
+    }
+
+    private static RequestFailure tooMany(String usage) {
+        return new RequestFailure(
+                Code.FAILED_PRECONDITION,
+                "too many watches: "
+                        + usage
+                        + ", which is the maximum; close unused watches, or raise --max-watches",
+                null);
+    }
+
+    synchronized void release(ForwardedWatch watch) {
+        onSent(watch);
+        if (watches.remove(watch) && watch.caller().kind() == CallerIdentity.Kind.USER) {
+            countByUser.computeIfPresent(
+                    watch.caller().name(), (_, own) -> own == 1 ? null : own - 1);
+        }
+    }
+
+    /**
+     * Accounts for a large response until {@link #onSent}. If memory is short, resets the calls
+     * that have been stalled longest.
+     *
+     * @return whether the watch may keep its region streams open in the meantime
+     */
+    synchronized boolean onUnsent(ForwardedWatch watch, long bytes) {
+        while (!unsent.isEmpty() && unsentBytes + bytes > limits.maxUnsentBytes()) {
+            ForwardedWatch oldest = unsent.firstEntry().getKey();
+            onSent(oldest);
+            timer.after(0, oldest::reset); // the caller holds the lock of another watch
+        }
+        unsent.merge(watch, bytes, Long::sum);
+        unsentBytes += bytes;
+        return unsent.size() * BUFFERED_BYTES_PER_WATCH <= limits.maxUnsentBytes();
+    }
+
+    synchronized void onSent(ForwardedWatch watch) {
+        Long bytes = unsent.remove(watch);
+        if (bytes != null) {
+            unsentBytes -= bytes;
+        }
+    }
+
+    /** Ends all calls, so that their clients resume on another node. Idempotent. */
+    void close() {
+        List<ForwardedWatch> open;
+        synchronized (this) {
+            closed = true;
+            open = List.copyOf(watches);
+        }
+        for (ForwardedWatch watch : open) {
+            watch.fail(SHUTTING_DOWN);
+            watch.reset(); // if the client is not reading
+        }
+        manager.close();
+    }
+}
