@@ -19,6 +19,7 @@ import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
+import io.flaredb.server.expiry.ExpiryScheduler;
 import io.flaredb.server.history.HistoryBudget;
 import io.flaredb.server.lease.LeaseLookup;
 import io.flaredb.server.lease.LeaseMonitor;
@@ -406,6 +407,11 @@ public final class StoreNode implements AutoCloseable {
         return requireRuntime().compactor();
     }
 
+    /** Returns the component that expires keys and leases. */
+    public ExpiryScheduler expiry() {
+        return requireRuntime().expiry();
+    }
+
     /** Returns the component that executes unsafe recoveries. */
     public RegionRecoverer recoverer() {
         return requireRuntime().recoverer();
@@ -481,6 +487,7 @@ public final class StoreNode implements AutoCloseable {
             return;
         }
         drained = true;
+        current.expiry().tickAll(options.electionTimeout());
         current.transferAllLeadership(options.electionTimeout());
         long deadlineNanos = System.nanoTime() + STOP_GRACE.toNanos();
         while (!writeAdmission.isIdle()) {

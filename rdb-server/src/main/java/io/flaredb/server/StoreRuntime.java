@@ -6,6 +6,8 @@ import io.flaredb.raft.group.RaftHost;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
+import io.flaredb.server.expiry.ExpiryScheduler;
+import io.flaredb.server.expiry.KeyDeadlineSource;
 import io.flaredb.server.heartbeat.HeartbeatScheduler;
 import io.flaredb.server.heartbeat.HeartbeatTask;
 import io.flaredb.server.history.HistoryBudget;
@@ -44,7 +46,8 @@ record StoreRuntime(
         StoreCompactor compactor,
         StallDetector stallDetector,
         RegionRecoverer recoverer,
-        BanDetector banDetector) {
+        BanDetector banDetector,
+        ExpiryScheduler expiry) {
     private static final Logger log = LoggerFactory.getLogger(StoreRuntime.class);
 
     /**
@@ -148,7 +151,13 @@ record StoreRuntime(
                         options.environment().meterRegistry()),
                 stallDetector,
                 recoverer,
-                banDetector);
+                banDetector,
+                new ExpiryScheduler(
+                        engine,
+                        regions,
+                        List.of(new KeyDeadlineSource(engine)),
+                        options.environment().newMetricGroup(),
+                        onFatal));
     }
 
     /** Called when a region's leader or configuration has changed. */
@@ -167,6 +176,7 @@ record StoreRuntime(
 
     /** Starts the replicas and the heartbeats. */
     void start() {
+        expiry.start();
         regions.startAll();
         heartbeats.start(heartbeatTask);
         compactor.start();
@@ -201,6 +211,7 @@ record StoreRuntime(
 
     /** Stops the replicas. */
     void close() {
+        expiry.close();
         compactor.close();
         regions.close();
         host.close();

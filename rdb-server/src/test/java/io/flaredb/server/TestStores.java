@@ -53,7 +53,16 @@ public final class TestStores implements AutoCloseable {
 
     /** Starts or restarts a store. */
     public StoreNode start(long id) {
-        StoreNode node = StoreNode.open(dir.resolve("store" + id), OPTIONS, failure -> {});
+        return start(id, ServerEnvironment.DEFAULT);
+    }
+
+    /** Starts or restarts a store with its own clock or metrics registry. */
+    public StoreNode start(long id, ServerEnvironment environment) {
+        StoreNode node =
+                StoreNode.open(
+                        dir.resolve("store" + id),
+                        OPTIONS.withEnvironment(environment),
+                        failure -> {});
         EventLoops loops = new EventLoops();
         RpcServer server =
                 RpcServer.start(

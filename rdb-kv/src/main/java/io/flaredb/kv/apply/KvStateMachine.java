@@ -108,6 +108,13 @@ public final class KvStateMachine {
         return leaseCounts;
     }
 
+    /**
+     * Stops reporting to an observer. A call that is in progress may still reach it. Any thread.
+     */
+    public void removeExpiryObserver(ExpiryObserver expiryObserver) {
+        expiryObservers.remove(expiryObserver);
+    }
+
     /** Returns the region's client sessions. */
     public SessionStore sessions() {
         return sessions;

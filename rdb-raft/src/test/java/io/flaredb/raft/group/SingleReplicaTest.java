@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupState;
+import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftOutcomeUnknownException;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
@@ -54,6 +55,21 @@ class SingleReplicaTest {
         assertThat(second).isEqualTo(first + 1);
         assertThat(cluster.get(1, "a")).isEqualTo("2");
         assertThat(group.state().leader()).isEqualTo(TestCluster.peer(1));
+    }
+
+    @Test
+    void rejectsAProposalForAnotherTermWithoutEffect() {
+        long earlier = cluster.leader().state().term();
+        restart();
+        RaftGroup<Long> group = cluster.leader();
+        byte[] entry = PutStateMachine.put("a", "1");
+
+        assertThatThrownBy(() -> group.proposeInTerm(earlier, entry, null).join())
+                .hasCauseInstanceOf(NotLeaderException.class);
+        group.proposeInTerm(group.state().term(), PutStateMachine.put("b", "2"), null).join();
+
+        assertThat(cluster.get(1, "a")).isNull();
+        assertThat(cluster.get(1, "b")).isEqualTo("2");
     }
 
     @Test

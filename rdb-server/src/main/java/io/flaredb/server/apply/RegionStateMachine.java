@@ -24,6 +24,7 @@ import java.util.concurrent.CompletableFuture;
  * the two kinds of entry that involve the store: region metadata updates and consistency checks.
  */
 public final class RegionStateMachine implements StateMachine<ApplyResult> {
+    private final StorageEngine engine;
     private final KvStateMachine kv;
     private final DescriptorHolder descriptorHolder;
     private final ChecksumResults results;
@@ -52,6 +53,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
      *
      * @param results receives this replica's checksums
      * @param worker shared by all regions of the store
+     * @param clock follows the stored region time and the stamps in the log
      */
     public RegionStateMachine(
             StorageEngine engine,
@@ -60,12 +62,18 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
             ChecksumResults results,
             ChecksumWorker worker,
             RegionClock clock) {
+        this.engine = engine;
         this.kv = kv;
         this.descriptorHolder = descriptorHolder;
         this.results = results;
         this.worker = worker;
         this.clock = clock;
         this.lastIndexAtStart = engine.replicas().log(kv.region()).lastIndex();
+        resetClockToStoredTime();
+    }
+
+    private void resetClockToStoredTime() {
+        clock.resetTo(engine.applyState(kv.region()).regionTimeMillis());
     }
 
     @Override
@@ -77,8 +85,8 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
                     entry.decoded() instanceof RaftCommand proposed
                             ? proposed
                             : RaftCommandCodec.decode(entry.bytes());
-            if (command instanceof RaftCommand.Stamped stamped && entry.decoded() == null) {
-                clock.resetTo(stamped.timeMillis()); // the stamp of another leader
+            if (command instanceof RaftCommand.Stamped stamped) {
+                clock.onApplied(entry.term(), stamped.timeMillis());
             }
             decoded.add(new KvStateMachine.CommittedEntry(entry.index(), command));
         }
@@ -123,6 +131,7 @@ public final class RegionStateMachine implements StateMachine<ApplyResult> {
 
     @Override
     public void onSnapshotInstalled(byte[] installed) {
+        resetClockToStoredTime();
         descriptorHolder.installDescriptor(installed);
     }
 

@@ -2,23 +2,24 @@ package io.flaredb.server.clock;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.flaredb.rpc.TimeSource;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Measures the time for which a store has been running, and ignores jumps of the monotonic clock.
  *
- * <p>Each reading is a sample. A gap of more than one second between two samples counts as 100 ms,
- * so a clock jump or a suspended machine cannot expire anything. A thread takes a sample every 100
- * ms from the first call of {@link #start}.
+ * <p>A gap of more than one second between two samples counts as one {@link #SAMPLE_INTERVAL}, so a
+ * clock jump or a suspended machine cannot expire anything.
  */
-public final class ElapsedClock implements AutoCloseable {
-    private static final long SAMPLE_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+public final class ElapsedClock {
+    /** The interval at which the store must call {@link #sample} once the clock is used. */
+    public static final Duration SAMPLE_INTERVAL = Duration.ofMillis(100);
+
     private static final long MAX_GAP_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     private final TimeSource source;
+    private final CompletableFuture<Void> used = new CompletableFuture<>();
 
     @GuardedBy("this")
     private long lastSampleNanos;
@@ -26,45 +27,31 @@ public final class ElapsedClock implements AutoCloseable {
     @GuardedBy("this")
     private long elapsedNanos;
 
-    @GuardedBy("this")
-    private @Nullable ScheduledExecutorService sampler;
-
-    @GuardedBy("this")
-    private boolean closed;
-
-    /** Creates a clock at 0 without starting a thread. */
+    /** Creates a clock at 0. */
     public ElapsedClock(TimeSource source) {
         this.source = source;
         this.lastSampleNanos = source.nanoTime();
     }
 
-    /** Returns the elapsed time in nanoseconds. It never decreases. */
-    synchronized long nanos() {
+    /**
+     * Reads the monotonic clock and returns the elapsed time in nanoseconds. It never decreases.
+     */
+    public synchronized long sample() {
         long sample = source.nanoTime();
         long gap = sample - lastSampleNanos;
         lastSampleNanos = sample;
-        elapsedNanos += gap > MAX_GAP_NANOS ? SAMPLE_INTERVAL_NANOS : Math.max(0, gap);
+        elapsedNanos += gap > MAX_GAP_NANOS ? SAMPLE_INTERVAL.toNanos() : Math.max(0, gap);
         return elapsedNanos;
     }
 
-    /** Starts the sampling thread, unless it is running or the clock is closed. */
-    synchronized void start() {
-        if (sampler == null && !closed) {
-            sampler =
-                    Executors.newSingleThreadScheduledExecutor(
-                            Thread.ofPlatform().name("expiry-clock").daemon().factory());
-            var _ =
-                    sampler.scheduleWithFixedDelay(
-                            this::nanos, 0, SAMPLE_INTERVAL_NANOS, TimeUnit.NANOSECONDS);
-        }
+    /**
+     * Runs an action once, as soon as a region on the store uses region time. It must not block.
+     */
+    public void whenUsed(Runnable action) {
+        used.thenRun(action);
     }
 
-    /** Stops the sampling thread. Idempotent. */
-    @Override
-    public synchronized void close() {
-        closed = true;
-        if (sampler != null) {
-            sampler.shutdownNow();
-        }
+    void markUsed() {
+        used.complete(null);
     }
 }

@@ -20,35 +20,52 @@ public final class RegionClock {
     @GuardedBy("this")
     private long offsetNanos;
 
-    /**
-     * Creates the clock of a replica.
-     *
-     * @param loggedMillis the stored region time, or 0 if the region has never used it
-     */
-    public RegionClock(ElapsedClock elapsed, long loggedMillis) {
+    /** The last term in which this replica stamped an entry, or 0. */
+    @GuardedBy("this")
+    private long ownTerm;
+
+    /** The highest time in the stored state and in the applied stamps. */
+    @GuardedBy("this")
+    private long loggedMillis;
+
+    /** Creates the clock of a replica. Call {@link #resetTo} before the replica starts. */
+    public RegionClock(ElapsedClock elapsed) {
         this.elapsed = elapsed;
-        resetTo(loggedMillis);
     }
 
     /** Returns the current region time, for example to compute the remaining time of a key. */
     public synchronized long nowMillis() {
-        return TimeUnit.NANOSECONDS.toMillis(offsetNanos + elapsed.nanos());
+        return TimeUnit.NANOSECONDS.toMillis(offsetNanos + elapsed.sample());
     }
 
-    /** Returns the time for a log entry, which is never 0. */
-    public long stamp() {
-        elapsed.start();
+    /** Returns the time for a log entry of a term that this replica leads. It is never 0. */
+    public synchronized long stamp(long term) {
+        ownTerm = Math.max(ownTerm, term);
+        elapsed.markUsed();
         return Math.max(1, nowMillis());
     }
 
     /**
-     * Continues from a time that another leader logged or that a snapshot contained. The clock may
-     * move backwards, because the deadlines of that leader are relative to its own clock.
+     * Follows the stamp of a committed entry, unless this clock made it. The clock may move
+     * backwards, because the deadlines of another leader are relative to that leader's clock.
      */
-    public synchronized void resetTo(long loggedMillis) {
-        if (loggedMillis != 0) {
-            elapsed.start();
+    public synchronized void onApplied(long term, long stampMillis) {
+        loggedMillis = Math.max(loggedMillis, stampMillis);
+        if (term != ownTerm) {
+            resetTo(loggedMillis);
         }
-        offsetNanos = TimeUnit.MILLISECONDS.toNanos(loggedMillis) - elapsed.nanos();
+    }
+
+    /**
+     * Continues from the stored region time, at the start and after a snapshot install.
+     *
+     * @param storedMillis 0 if the region has never used its time
+     */
+    public synchronized void resetTo(long storedMillis) {
+        if (storedMillis != 0) {
+            elapsed.markUsed();
+        }
+        loggedMillis = storedMillis;
+        offsetNanos = TimeUnit.MILLISECONDS.toNanos(storedMillis) - elapsed.sample();
     }
 }

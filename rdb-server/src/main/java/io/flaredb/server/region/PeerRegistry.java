@@ -122,6 +122,11 @@ public final class PeerRegistry {
         return new RegionPeer(engine, descriptor, self, proposalLimiter, elapsed, historyBudget);
     }
 
+    /** Returns the clock on which the region time of all replicas is based. */
+    public ElapsedClock elapsedClock() {
+        return elapsed;
+    }
+
     /** Returns all replicas. */
     public Collection<RegionPeer> all() {
         return peers.values();
@@ -445,7 +450,6 @@ public final class PeerRegistry {
     public synchronized void close() {
         running = false;
         checksumWorker.close();
-        elapsed.close();
     }
 
     /** Converts a peer to its Raft identity. */

@@ -99,7 +99,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         this.self = self;
         this.history = new ChangeHistory(historyBudget);
         this.stateMachine = new KvStateMachine(engine.replicas(), id, range, history);
-        this.clock = new RegionClock(elapsed, 0);
+        this.clock = new RegionClock(elapsed);
         this.proposals = new ProposalBatcher(this::proposeToGroup, limiter);
     }
 
@@ -242,7 +242,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         if (state.role() != GroupState.Role.LEADER) {
             return CompletableFuture.failedFuture(RegionErrors.notLeader(this, state.leader()));
         }
-        RaftCommand stamped = new RaftCommand.Stamped(clock.stamp(), entry);
+        RaftCommand stamped = new RaftCommand.Stamped(clock.stamp(state.term()), entry);
         return running.proposeInTerm(state.term(), RaftCommandCodec.encode(stamped), stamped);
     }
 

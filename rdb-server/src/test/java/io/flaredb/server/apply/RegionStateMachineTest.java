@@ -57,7 +57,7 @@ class RegionStateMachineTest {
                 new EmptyDescriptorHolder(),
                 checks,
                 new ChecksumWorker(engine, failure -> {}),
-                new RegionClock(new ElapsedClock(TimeSource.SYSTEM), 0));
+                new RegionClock(new ElapsedClock(TimeSource.SYSTEM)));
     }
 
     @AfterEach

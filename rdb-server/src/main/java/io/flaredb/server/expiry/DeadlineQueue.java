@@ -1,0 +1,165 @@
+package io.flaredb.server.expiry;
+
+import static io.flaredb.server.expiry.DeadlineSource.NEVER;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.NavigableMap;
+import java.util.NavigableSet;
+import java.util.TreeMap;
+import java.util.TreeSet;
+
+/**
+ * Holds the nearest of a set of stored deadlines within a memory budget. Thread-safe.
+ *
+ * <p>Every stored deadline is either in the queue or not before the <i>horizon</i>. The queue
+ * lowers the horizon when it drops its latest deadline to stay within the budget. A scan of the
+ * stored deadlines refills it. A scan can run concurrently with changes, so the queue may also hold
+ * deadlines that no longer exist.
+ */
+final class DeadlineQueue implements DeadlineSource.ChangeListener {
+    /** Half of it holds several of the longest keys. */
+    static final long MIN_BUDGET_BYTES = 64 * 1024;
+
+    /** The approximate heap size of an entry without the bytes of its key. */
+    static final int ENTRY_BYTES = 144;
+
+    /** A scan starts this long before the horizon, so that it can finish in time. */
+    static final long SCAN_LEAD_MILLIS = 10_000;
+
+    /** A key and its deadline, ordered by deadline. */
+    record Item(long deadlineMillis, Bytes key) implements Comparable<Item> {
+        @Override
+        public int compareTo(Item other) {
+            int deadlines = Long.compare(deadlineMillis, other.deadlineMillis);
+            return deadlines != 0 ? deadlines : key.compareTo(other.key);
+        }
+    }
+
+    @GuardedBy("this")
+    private final NavigableMap<Bytes, Item> byKey = new TreeMap<>();
+
+    @GuardedBy("this")
+    private final NavigableSet<Item> byDeadline = new TreeSet<>();
+
+    @GuardedBy("this")
+    private long budgetBytes;
+
+    @GuardedBy("this")
+    private long usedBytes;
+
+    @GuardedBy("this")
+    private long horizonMillis; // 0 until the first scan
+
+    /** Creates a queue that needs a scan. */
+    DeadlineQueue(long budgetBytes) {
+        this.budgetBytes = budgetBytes;
+    }
+
+    @Override
+    public synchronized void update(Bytes key, long deadlineMillis) {
+        Item previous = byKey.get(key);
+        if (previous != null) {
+            remove(previous);
+        }
+        offer(key, deadlineMillis);
+    }
+
+    @Override
+    public synchronized void removeRange(KeyRange range) {
+        byKey.tailMap(range.startInclusive(), true).values().stream()
+                .takeWhile(item -> range.contains(item.key()))
+                .toList()
+                .forEach(this::remove);
+    }
+
+    /** Adds a deadline that may be outdated, unless the queue has one for the key. */
+    synchronized void offer(Bytes key, long deadlineMillis) {
+        if (deadlineMillis >= horizonMillis) {
+            return;
+        }
+        Item item = new Item(deadlineMillis, key);
+        if (byKey.putIfAbsent(key, item) == null) {
+            byDeadline.add(item);
+            usedBytes += sizeOf(item);
+            trim();
+        }
+    }
+
+    /** Removes and returns the earliest deadlines that are before {@code nowMillis}. */
+    synchronized List<Item> pollDue(long nowMillis, int maxItems, int maxKeyBytes) {
+        List<Item> due = new ArrayList<>();
+        int keyBytes = 0;
+        while (due.size() < maxItems
+                && keyBytes < maxKeyBytes
+                && !byDeadline.isEmpty()
+                && byDeadline.first().deadlineMillis() < nowMillis) {
+            Item first = byDeadline.first();
+            remove(first);
+            due.add(first);
+            keyBytes += first.key().size();
+        }
+        return due;
+    }
+
+    /** Returns the earliest queued deadline, or {@code NEVER}. */
+    synchronized long firstMillis() {
+        return byDeadline.isEmpty() ? NEVER : byDeadline.first().deadlineMillis();
+    }
+
+    /** Returns the earliest deadline that may be stored, or {@code NEVER} if there is none. */
+    synchronized long nearestMillis() {
+        return Math.min(firstMillis(), horizonMillis);
+    }
+
+    /**
+     * Begins a scan if the horizon is near and at least half of the budget is free. The caller must
+     * then {@link #offer} every stored deadline, or call {@link #invalidate}.
+     */
+    synchronized boolean tryBeginScan(long nowMillis) {
+        if (horizonMillis - nowMillis > SCAN_LEAD_MILLIS || usedBytes > budgetBytes / 2) {
+            return false;
+        }
+        horizonMillis = NEVER;
+        return true;
+    }
+
+    /** Discards all deadlines, so that the queue needs a scan. */
+    synchronized void invalidate() {
+        byKey.clear();
+        byDeadline.clear();
+        usedBytes = 0;
+        horizonMillis = 0;
+    }
+
+    synchronized void setBudget(long bytes) {
+        budgetBytes = Math.max(MIN_BUDGET_BYTES, bytes);
+        trim();
+    }
+
+    synchronized int size() {
+        return byKey.size();
+    }
+
+    @GuardedBy("this")
+    private void trim() {
+        while (usedBytes > budgetBytes) {
+            Item last = byDeadline.last();
+            remove(last);
+            horizonMillis = Math.min(horizonMillis, last.deadlineMillis());
+        }
+    }
+
+    private synchronized void remove(Item item) {
+        byKey.remove(item.key());
+        byDeadline.remove(item);
+        usedBytes -= sizeOf(item);
+    }
+
+    private static int sizeOf(Item item) {
+        return ENTRY_BYTES + item.key().size();
+    }
+}

@@ -1,0 +1,50 @@
+package io.flaredb.server.expiry;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.server.region.RegionPeer;
+import java.util.List;
+import java.util.function.ObjLongConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Gives the {@link ExpiryScheduler} access to one kind of replicated entry that has a deadline,
+ * such as keys or leases. Deadlines are in region time. Implementations must be thread-safe.
+ */
+public interface DeadlineSource {
+    /** The deadline of an entry that has none or was deleted. */
+    long NEVER = Long.MAX_VALUE;
+
+    /** Receives the committed changes to a region's deadlines, in log order. It never blocks. */
+    interface ChangeListener {
+        /** Reports an entry's new deadline, or {@link #NEVER}. */
+        void update(Bytes key, long deadlineMillis);
+
+        /** Reports that all entries in a range were deleted. */
+        void removeRange(KeyRange range);
+    }
+
+    /** Returns the value of the metrics' label {@code kind}. */
+    String kind();
+
+    /**
+     * Reports every change that is committed after this call, once it is visible to {@link #scan}.
+     *
+     * @return ends the subscription
+     */
+    Runnable subscribe(RegionPeer region, ChangeListener listener);
+
+    /**
+     * Passes one page of the stored keys and deadlines in a range to {@code each}. May block.
+     *
+     * @return the first key of the next page, or null if this page was the last
+     */
+    @Nullable Bytes scan(KeyRange range, int limit, ObjLongConsumer<Bytes> each);
+
+    /** Returns the command that deletes those of the entries whose deadlines have passed. */
+    RaftCommand expire(List<Bytes> keys);
+
+    /** Returns the maximum number of keys that {@link #expire} accepts. */
+    int maxKeys();
+}

@@ -1,0 +1,157 @@
+package io.flaredb.server.expiry;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.kv.command.RaftCommandCodec;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.datadir.DiskSpaceMonitor;
+import io.flaredb.storage.engine.StorageEngine;
+import java.util.List;
+import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Tracks one kind of deadline in one region during one term of this store's leadership, and
+ * proposes the expiry of those that have passed. The scheduler's thread calls all methods.
+ */
+final class DeadlineTracker implements AutoCloseable {
+    private static final Logger log = LoggerFactory.getLogger(DeadlineTracker.class);
+
+    /** Enough to overlap replication with apply, and few enough not to delay client writes. */
+    private static final int MAX_IN_FLIGHT = 2;
+
+    /**
+     * Client writes wait while an entry is applied, which takes a few milliseconds at this size.
+     */
+    private static final int MAX_ENTRY_KEYS = 2_048;
+
+    private static final int MAX_ENTRY_KEY_BYTES = 128 * 1024;
+    private static final int SCAN_PAGE_ENTRIES = 8_192;
+
+    private final RegionPeer region;
+    private final DeadlineSource source;
+    private final StorageEngine engine;
+    private final ExpiryMetrics metrics;
+    private final Runnable wakeUp;
+    private final DeadlineQueue queue;
+    private final Runnable unsubscribe;
+    private final AtomicInteger inFlight = new AtomicInteger();
+    private volatile boolean scanning;
+    private volatile boolean closed;
+
+    /**
+     * @param wakeUp makes the scheduler call {@link #expireDue} again without delay
+     */
+    DeadlineTracker(
+            RegionPeer region,
+            DeadlineSource source,
+            StorageEngine engine,
+            ExpiryMetrics metrics,
+            Runnable wakeUp) {
+        this.region = region;
+        this.source = source;
+        this.engine = engine;
+        this.metrics = metrics;
+        this.wakeUp = wakeUp;
+        this.queue = new DeadlineQueue(DeadlineQueue.MIN_BUDGET_BYTES);
+        // Before the first scan, so that every write is either scanned or observed.
+        this.unsubscribe = source.subscribe(region, queue);
+    }
+
+    DeadlineQueue queue() {
+        return queue;
+    }
+
+    /** Starts to refill the queue if the deadlines that it omits are near. */
+    void scanIfNeeded(long nowMillis, Executor scanner, Consumer<Throwable> onFailure) {
+        if (!scanning && queue.tryBeginScan(nowMillis)) {
+            scanning = true;
+            scanner.execute(() -> {
+                try {
+                    scan();
+                    scanning = false;
+                    wakeUp.run();
+                } catch (RuntimeException | Error e) {
+                    queue.invalidate();
+                    scanning = false;
+                    if (!closed) {
+                        onFailure.accept(e);
+                    }
+                }
+            });
+        }
+    }
+
+    private void scan() {
+        KeyRange rest = region.range();
+        while (!closed) {
+            Bytes next = source.scan(rest, SCAN_PAGE_ENTRIES, queue::offer);
+            if (next == null) {
+                metrics.scans.increment();
+                return;
+            }
+            rest = new KeyRange(next, rest.endExclusive());
+        }
+    }
+
+    /** Proposes the expiry of the deadlines before {@code nowMillis}. Never blocks. */
+    void expireDue(long nowMillis) {
+        // Bounded, because a proposal can fail immediately.
+        for (int free = MAX_IN_FLIGHT - inFlight.get(); free > 0; free--) {
+            List<DeadlineQueue.Item> due =
+                    queue.pollDue(
+                            nowMillis,
+                            Math.min(MAX_ENTRY_KEYS, source.maxKeys()),
+                            MAX_ENTRY_KEY_BYTES);
+            if (due.isEmpty()) {
+                return;
+            }
+            propose(due, nowMillis);
+        }
+    }
+
+    private void propose(List<DeadlineQueue.Item> due, long nowMillis) {
+        RaftCommand command = source.expire(due.stream().map(DeadlineQueue.Item::key).toList());
+        if (!hasSpaceFor(engine, command)) {
+            requeue(due);
+            return;
+        }
+        inFlight.incrementAndGet();
+        region.propose(command)
+                .whenComplete((applied, failure) -> {
+                    inFlight.decrementAndGet();
+                    if (failure != null) {
+                        log.debug(
+                                "expiry in region {} failed and will be retried: {}",
+                                region.id(),
+                                failure.toString());
+                        requeue(due);
+                        return;
+                    }
+                    metrics.processed.increment(due.size());
+                    if (queue.firstMillis() < nowMillis) {
+                        wakeUp.run();
+                    }
+                });
+    }
+
+    private void requeue(List<DeadlineQueue.Item> items) {
+        items.forEach(item -> queue.offer(item.key(), item.deadlineMillis()));
+    }
+
+    /** Returns whether an entry fits on the disk. Like a delete, it may use the reserved space. */
+    static boolean hasSpaceFor(StorageEngine engine, RaftCommand command) {
+        DiskSpaceMonitor space = engine.replicas().diskSpace();
+        return !space.isLow() || space.tryUseReserve(RaftCommandCodec.sizeOf(command));
+    }
+
+    @Override
+    public void close() {
+        closed = true;
+        unsubscribe.run();
+    }
+}

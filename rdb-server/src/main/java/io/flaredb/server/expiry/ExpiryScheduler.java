@@ -1,0 +1,272 @@
+package io.flaredb.server.expiry;
+
+import com.google.common.annotations.VisibleForTesting;
+import com.google.common.util.concurrent.Uninterruptibles;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.raft.GroupState;
+import io.flaredb.rpc.LogRateLimiter;
+import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.server.clock.ElapsedClock;
+import io.flaredb.server.region.PeerRegistry;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.engine.StorageEngine;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Expires the keys and leases of all regions that a store leads, and logs ticks while they have
+ * deadlines. Thread-safe.
+ *
+ * <p>Its thread starts when a replica on the store first uses region time. The thread also samples
+ * the store's {@link ElapsedClock}, so it never waits for the disk or for Raft.
+ */
+public final class ExpiryScheduler implements AutoCloseable {
+    private static final Logger log = LoggerFactory.getLogger(ExpiryScheduler.class);
+
+    private static final long DEFAULT_BUDGET_BYTES =
+            Math.min(256L << 20, Runtime.getRuntime().maxMemory() / 16);
+
+    /** Deadlines that pass within this time share a log entry. */
+    private static final long MIN_WAIT_MILLIS = 10;
+
+    private static final long MAX_WAIT_MILLIS = ElapsedClock.SAMPLE_INTERVAL.toMillis();
+
+    // A restarted replica continues from the last logged time, so a tick limits what a crash adds
+    // to a TTL.
+    private static final long NEAR_DEADLINE_MILLIS = 60_000;
+    private static final long NEAR_TICK_MILLIS = 1_000;
+    private static final long FAR_TICK_MILLIS = 10_000;
+
+    private static final RaftCommand TICK = new RaftCommand.Tick();
+
+    private final StorageEngine engine;
+    private final PeerRegistry regions;
+    private final List<DeadlineSource> sources;
+    private final MetricGroup meters;
+    private final List<ExpiryMetrics> metrics; // one per source
+    private final Consumer<Throwable> onFatal;
+    private final LogRateLimiter failureLog = new LogRateLimiter();
+    private final Thread thread =
+            Thread.ofPlatform().name("expiry").daemon().unstarted(this::runUntilClosed);
+    private final ExecutorService scanner =
+            Executors.newFixedThreadPool(
+                    2, Thread.ofPlatform().name("expiry-scan-", 0).daemon().factory());
+
+    // Changed only by the scheduler's thread.
+    private final Map<RegionPeer, LedRegion> led = new ConcurrentHashMap<>();
+
+    private volatile long budgetBytes = DEFAULT_BUDGET_BYTES;
+    private volatile boolean closed;
+
+    /** A region that this store leads and that has used region time. */
+    private static final class LedRegion {
+        final long term;
+        final List<DeadlineTracker> trackers; // one per source
+        CompletableFuture<?> tick = CompletableFuture.completedFuture(null);
+
+        LedRegion(long term, List<DeadlineTracker> trackers) {
+            this.term = term;
+            this.trackers = trackers;
+        }
+
+        long nearestMillis() {
+            long nearest = DeadlineSource.NEVER;
+            for (DeadlineTracker tracker : trackers) {
+                nearest = Math.min(nearest, tracker.queue().nearestMillis());
+            }
+            return nearest;
+        }
+    }
+
+    /**
+     * Creates a scheduler without starting a thread.
+     *
+     * @param meters closed with the scheduler
+     * @param onFatal called if a scan detects corruption
+     */
+    public ExpiryScheduler(
+            StorageEngine engine,
+            PeerRegistry regions,
+            List<DeadlineSource> sources,
+            MetricGroup meters,
+            Consumer<Throwable> onFatal) {
+        this.engine = engine;
+        this.regions = regions;
+        this.sources = List.copyOf(sources);
+        this.meters = meters;
+        this.metrics =
+                sources.stream().map(source -> new ExpiryMetrics(meters, source.kind())).toList();
+        this.onFatal = onFatal;
+    }
+
+    /** Sets the memory for the deadline queues of all regions. Each gets at least 64 KiB. */
+    @VisibleForTesting
+    void setBudget(long bytes) {
+        budgetBytes = bytes;
+    }
+
+    /** Arranges for the thread to start when it is first needed. Call it once. */
+    public void start() {
+        regions.elapsedClock().whenUsed(thread::start);
+    }
+
+    private void runUntilClosed() {
+        while (!closed) {
+            long waitMillis = MAX_WAIT_MILLIS;
+            try {
+                waitMillis = runRound();
+            } catch (RuntimeException | Error e) {
+                // The queues may have lost deadlines, so the next round scans again.
+                led.keySet().forEach(this::release);
+                onFailure(e);
+            }
+            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(waitMillis));
+        }
+        led.keySet().forEach(this::release);
+    }
+
+    /** Returns the time until the next round, in milliseconds. */
+    private long runRound() {
+        regions.elapsedClock().sample();
+        followLeadership();
+        shareBudget();
+        long waitMillis = MAX_WAIT_MILLIS;
+        long[] queued = new long[sources.size()];
+        long[] lagMillis = new long[sources.size()];
+        for (Map.Entry<RegionPeer, LedRegion> entry : led.entrySet()) {
+            long now = entry.getKey().clock().nowMillis();
+            for (int i = 0; i < sources.size(); i++) {
+                DeadlineTracker tracker = entry.getValue().trackers.get(i);
+                tracker.expireDue(now);
+                tracker.scanIfNeeded(now, scanner, this::onFailure);
+                long untilFirst = tracker.queue().firstMillis() - now;
+                waitMillis = Math.min(waitMillis - 1, untilFirst) + 1;
+                queued[i] += tracker.queue().size();
+                lagMillis[i] = Math.max(lagMillis[i], -untilFirst);
+            }
+            tickIfDue(entry.getKey(), entry.getValue(), now);
+        }
+        for (int i = 0; i < sources.size(); i++) {
+            metrics.get(i).publish(queued[i], lagMillis[i]);
+        }
+        return Math.max(MIN_WAIT_MILLIS, waitMillis);
+    }
+
+    private void followLeadership() {
+        led.forEach((region, state) -> {
+            GroupState current = region.state();
+            if (current.role() != GroupState.Role.LEADER || current.term() != state.term) {
+                release(region);
+            }
+        });
+        for (RegionPeer region : regions.all()) {
+            GroupState current = region.state();
+            if (current.role() == GroupState.Role.LEADER
+                    && !led.containsKey(region)
+                    && loggedMillis(region) != 0) {
+                List<DeadlineTracker> trackers = new ArrayList<>();
+                for (int i = 0; i < sources.size(); i++) {
+                    trackers.add(
+                            new DeadlineTracker(
+                                    region, sources.get(i), engine, metrics.get(i), this::wakeUp));
+                }
+                led.put(region, new LedRegion(current.term(), trackers));
+            }
+        }
+    }
+
+    private void release(RegionPeer region) {
+        LedRegion released = led.remove(region);
+        if (released != null) {
+            released.trackers.forEach(DeadlineTracker::close);
+        }
+    }
+
+    /** Divides the budget equally among the queues that have deadlines. */
+    private void shareBudget() {
+        List<DeadlineQueue> queues =
+                led.values().stream()
+                        .flatMap(state -> state.trackers.stream())
+                        .map(DeadlineTracker::queue)
+                        .toList();
+        long inUse =
+                queues.stream()
+                        .filter(queue -> queue.nearestMillis() != DeadlineSource.NEVER)
+                        .count();
+        queues.forEach(queue -> queue.setBudget(budgetBytes / Math.max(1, inUse)));
+    }
+
+    private void tickIfDue(RegionPeer region, LedRegion state, long nowMillis) {
+        long nearest = state.nearestMillis();
+        long interval =
+                nearest - nowMillis <= NEAR_DEADLINE_MILLIS ? NEAR_TICK_MILLIS : FAR_TICK_MILLIS;
+        if (nearest != DeadlineSource.NEVER
+                && nowMillis - loggedMillis(region) >= interval
+                && state.tick.isDone()) {
+            state.tick = tick(region);
+        }
+    }
+
+    private CompletableFuture<?> tick(RegionPeer region) {
+        return DeadlineTracker.hasSpaceFor(engine, TICK)
+                ? region.propose(TICK)
+                : CompletableFuture.completedFuture(null);
+    }
+
+    private long loggedMillis(RegionPeer region) {
+        return engine.applyState(region.id()).regionTimeMillis();
+    }
+
+    private void wakeUp() {
+        LockSupport.unpark(thread);
+    }
+
+    private void onFailure(Throwable failure) {
+        if (failure instanceof DataCorruptionException) {
+            onFatal.accept(failure);
+        } else if (failureLog.isDue()) {
+            log.warn("expiry failed and will be retried", failure);
+        }
+    }
+
+    /**
+     * Logs the time of every led region that has deadlines, so that a restart loses none of it.
+     * Waits up to {@code timeout}, and ignores failures.
+     */
+    public void tickAll(Duration timeout) {
+        CompletableFuture<?>[] ticks =
+                led.entrySet().stream()
+                        .filter(entry -> entry.getValue().nearestMillis() != DeadlineSource.NEVER)
+                        .map(entry -> tick(entry.getKey()))
+                        .toArray(CompletableFuture<?>[]::new);
+        if (ticks.length > 0) {
+            CompletableFuture.allOf(ticks)
+                    .orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS)
+                    .exceptionally(_ -> null)
+                    .join();
+        }
+    }
+
+    /** Stops the threads and waits for them. Idempotent. */
+    @Override
+    public void close() {
+        closed = true;
+        wakeUp();
+        Uninterruptibles.joinUninterruptibly(thread);
+        scanner.shutdown();
+        Uninterruptibles.awaitTerminationUninterruptibly(scanner);
+        meters.close();
+    }
+}

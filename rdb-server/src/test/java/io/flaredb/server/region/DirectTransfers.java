@@ -1,0 +1,21 @@
+package io.flaredb.server.region;
+
+import io.flaredb.raft.RaftFailure;
+import java.util.concurrent.CompletionException;
+
+/** Transfers leadership without the coordinator, which first waits for an election timeout. */
+public final class DirectTransfers {
+    private DirectTransfers() {}
+
+    /** Waits for one attempt, and returns whether the target is the leader. */
+    public static boolean tryTransfer(RegionPeer leader, RegionPeer target) {
+        try {
+            leader.group().transferLeadership(PeerRegistry.raftPeer(target.self())).join();
+        } catch (CompletionException e) {
+            if (!(e.getCause() instanceof RaftFailure)) {
+                throw e;
+            }
+        }
+        return target.isLeader();
+    }
+}
