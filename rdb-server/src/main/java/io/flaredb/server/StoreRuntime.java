@@ -11,6 +11,7 @@ import io.flaredb.server.expiry.KeyDeadlineSource;
 import io.flaredb.server.heartbeat.HeartbeatScheduler;
 import io.flaredb.server.heartbeat.HeartbeatTask;
 import io.flaredb.server.history.HistoryBudget;
+import io.flaredb.server.lease.LeaseDeadlineSource;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.placement.GrpcStoreAdminClient;
 import io.flaredb.server.placement.PdClient;
@@ -155,7 +156,7 @@ record StoreRuntime(
                 new ExpiryScheduler(
                         engine,
                         regions,
-                        List.of(new KeyDeadlineSource(engine)),
+                        List.of(new KeyDeadlineSource(engine), new LeaseDeadlineSource(engine)),
                         options.environment().newMetricGroup(),
                         onFatal));
     }

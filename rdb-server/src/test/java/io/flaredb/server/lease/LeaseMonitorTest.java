@@ -1,0 +1,310 @@
+package io.flaredb.server.lease;
+
+import static io.flaredb.client.spi.KvMessageMapper.toBytes;
+import static io.flaredb.client.spi.KvMessageMapper.toProto;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.spi.KvSender;
+import io.flaredb.client.spi.KvWrite;
+import io.flaredb.client.spi.RegionRef;
+import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
+import io.flaredb.proto.kv.CasPutRequest;
+import io.flaredb.proto.kv.CasPutResponse;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseGetRequest;
+import io.flaredb.proto.kv.LeaseGetResponse;
+import io.flaredb.proto.kv.LeaseReleaseRequest;
+import io.flaredb.proto.kv.LeaseReleaseResponse;
+import io.flaredb.proto.kv.RegionContext;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.raft.group.RaftGroup.Consistency;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.version.ClusterVersion;
+import io.flaredb.server.DirectCalls;
+import io.flaredb.server.FakePdClient;
+import io.flaredb.server.StoreNode;
+import io.flaredb.server.StoreOptions;
+import io.flaredb.server.region.RegionPeer;
+import io.flaredb.storage.ScanPage;
+import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.ExpiryChange;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Tests a real store whose keys are attached to the leases of a scripted remote region. */
+@Timeout(60)
+class LeaseMonitorTest {
+    private static final Bytes FIRST_KEY = Bytes.utf8("a");
+    private static final Bytes KEY = Bytes.utf8("key");
+    private static final Bytes LEASE = Bytes.utf8("0000000000000001");
+    private static final Bytes OTHER_LEASE = Bytes.utf8("0000000000000002");
+
+    /** The region of the leases. It reads a lease immediately, but its response can be delayed. */
+    private static final class LeaseRegion implements KvSender {
+        private record Ref(long regionId, KeyRange range, RegionContext context)
+                implements RegionRef {}
+
+        private static final RegionRef REGION =
+                new Ref(
+                        9,
+                        new KeyRange(Bytes.EMPTY, FIRST_KEY),
+                        RegionContext.getDefaultInstance());
+
+        final Set<Bytes> ended = ConcurrentHashMap.newKeySet();
+        volatile long remainingMillis = 60_000;
+        volatile CompletableFuture<Void> delivery = CompletableFuture.completedFuture(null);
+
+        @Override
+        public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
+            return CompletableFuture.completedFuture(REGION);
+        }
+
+        @Override
+        @SuppressWarnings("unchecked") // the store sends only LeaseGet
+        public <Q, R, T> CompletableFuture<T> read(
+                KvMethod<Q, R> method,
+                Bytes key,
+                Function<RegionRef, Q> request,
+                BiFunction<RegionRef, R, T> result,
+                Deadline deadline) {
+            var response = LeaseGetResponse.newBuilder();
+            for (ByteString id : ((LeaseGetRequest) request.apply(REGION)).getLeaseIdsList()) {
+                response.addLeasesBuilder()
+                        .setTtlMs(ended.contains(toBytes(id)) ? 0 : 60_000)
+                        .setRemainingMs(remainingMillis);
+            }
+            return delivery.thenApply(_ -> result.apply(REGION, (R) response.build()));
+        }
+
+        @Override
+        public <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
+                KvWrite<Q, R, T> write, Deadline deadline) {
+            throw new AssertionError("the store must only read");
+        }
+    }
+
+    @TempDir Path dataDir;
+    private final FakePdClient pd = FakePdClient.ofKeysFrom(toProto(FIRST_KEY));
+    private final LeaseRegion leases = new LeaseRegion();
+    private StoreNode node;
+    private RegionPeer region;
+
+    @BeforeEach
+    void start() {
+        node =
+                StoreNode.open(
+                        dataDir,
+                        StoreOptions.defaults()
+                                .withStorage(new StorageOptions(8 << 20, 1 << 20, 1 << 20)),
+                        _ -> {});
+        node.join(pd, "127.0.0.1:1");
+        node.clusterVersion().raiseTo(ClusterVersion.LATEST);
+        node.leaseLookup().reachClusterWith(leases);
+        node.start();
+        assertThat(node.awaitLeaders(Duration.ofSeconds(30))).isTrue();
+        region = node.regions().iterator().next();
+    }
+
+    @AfterEach
+    void stop() {
+        node.close();
+    }
+
+    private CompletableFuture<CasPutResponse> attach(Bytes key, Bytes lease, RequestId id) {
+        var request =
+                CasPutRequest.newBuilder()
+                        .setContext(DirectCalls.contextOf(region))
+                        .setRequestId(id)
+                        .setKey(toProto(key));
+        request.getExpiryBuilder().setLeaseId(toProto(lease));
+        return DirectCalls.execute(node, KvMethod.CAS_PUT, request.build(), DirectCalls.EMBEDDED);
+    }
+
+    private CompletableFuture<CasPutResponse> attach(Bytes key, Bytes lease) {
+        return attach(key, lease, RequestId.getDefaultInstance());
+    }
+
+    private CompletableFuture<LeaseReleaseResponse> startRelease(Bytes lease) {
+        return DirectCalls.execute(
+                node,
+                KvMethod.LEASE_RELEASE,
+                LeaseReleaseRequest.newBuilder()
+                        .setContext(DirectCalls.contextOf(region))
+                        .setLeaseId(toProto(lease))
+                        .build(),
+                DirectCalls.EMBEDDED);
+    }
+
+    private void release(Bytes lease) {
+        await().pollDelay(Duration.ZERO)
+                .until(() ->
+                        startRelease(lease)
+                                .join()
+                                .equals(LeaseReleaseResponse.getDefaultInstance()));
+    }
+
+    /** Attaches keys without a check, like a write that was delayed after its check. */
+    private List<Bytes> attachUnchecked(String prefix, int count, Bytes lease) {
+        List<Bytes> keys =
+                IntStream.range(0, count)
+                        .mapToObj(i -> Bytes.utf8(prefix + (100_000 + i)))
+                        .toList();
+        region.propose(
+                        new RaftCommand.Write(
+                                new Command.CasBatch(
+                                        keys.stream()
+                                                .<CasStep>map(key ->
+                                                        new CasStep.Put(
+                                                                key,
+                                                                key,
+                                                                new ExpiryChange.Attach(lease)))
+                                                .toList())))
+                .join();
+        return keys;
+    }
+
+    private long keyCount() {
+        return node.engine().countVersioned(KeyRange.ALL, 100_000).count();
+    }
+
+    private void awaitKeyCount(long expected) {
+        await().atMost(Duration.ofSeconds(30)).until(() -> keyCount() == expected);
+    }
+
+    /** Scenario 12: the lease is revoked between the check and the proposal. */
+    @Test
+    void releaseWaitsForAWriteThatHasPassedItsCheck() {
+        CompletableFuture<Void> delayed = new CompletableFuture<>();
+        leases.delivery = delayed;
+        var write = attach(KEY, LEASE);
+        leases.delivery = CompletableFuture.completedFuture(null);
+        leases.ended.add(LEASE);
+
+        assertThat(startRelease(LEASE).join().hasResumeKey())
+                .as("the release is unfinished")
+                .isTrue();
+        delayed.complete(null);
+        release(LEASE);
+
+        assertThat(write.join().getVersion()).isPositive();
+        assertThat(keyCount()).isZero();
+    }
+
+    @Test
+    void deletesAKeyThatIsAttachedAfterTheCleanup() {
+        leases.ended.add(LEASE);
+        release(LEASE);
+        attachUnchecked("late", 1, LEASE);
+
+        awaitKeyCount(0);
+    }
+
+    @Test
+    void releaseKeepsTheKeysOfALiveLeaseAndKeysThatHaveMoved() {
+        attach(KEY, LEASE).join();
+        attach(FIRST_KEY, LEASE).join();
+        release(LEASE);
+        assertThat(keyCount()).isEqualTo(2);
+
+        attach(KEY, OTHER_LEASE).join();
+        leases.ended.add(LEASE);
+        release(LEASE);
+        assertThat(node.engine().getVersioned(KEY)).isNotNull();
+        assertThat(keyCount()).isOne();
+    }
+
+    @Test
+    void retryOfAnAppliedWriteReturnsItsResultAfterTheLeaseHasEnded() {
+        RequestId id =
+                RequestId.newBuilder().setClientId(1).setSequence(1).setSessionStartMs(1).build();
+        CasPutResponse first = attach(KEY, LEASE, id).join();
+        leases.ended.add(LEASE);
+
+        assertThat(first.getVersion()).isPositive();
+        assertThat(attach(KEY, LEASE, id).join()).isEqualTo(first);
+        assertThat(attach(FIRST_KEY, LEASE).join().hasLeaseEnded()).isTrue();
+        assertThat(node.engine().getVersioned(FIRST_KEY)).isNull();
+    }
+
+    @Test
+    void unreachableLeaseRegionDelaysWritesAndDeletesNothing() {
+        attach(KEY, LEASE).join();
+        leases.delivery = CompletableFuture.failedFuture(new IllegalStateException("no leader"));
+
+        assertThat(attach(FIRST_KEY, LEASE).join().getRegionError().getServerIsBusy().getReason())
+                .isEqualTo("cannot check the lease: no leader");
+        assertThat(startRelease(LEASE).join().getRegionError().hasServerIsBusy()).isTrue();
+        assertThat(keyCount()).isOne();
+    }
+
+    @Test
+    void newLeaderFindsTheKeysOfALeaseThatEndsLater() {
+        attachUnchecked("many", 5_000, LEASE);
+        attach(KEY, OTHER_LEASE).join();
+        leases.remainingMillis = 0;
+        node.close();
+        start();
+        release(LEASE); // waits until the index is loaded
+        assertThat(keyCount()).isEqualTo(5_001);
+
+        leases.ended.add(LEASE);
+        awaitKeyCount(1);
+    }
+
+    @Test
+    void listsAndDeletesKeysWithAndWithoutMemoryForThem() {
+        List<Bytes> keys = attachUnchecked("many", 2_500, LEASE);
+        attachUnchecked("other", 3, OTHER_LEASE);
+        LeaseRegion view = new LeaseRegion(); // the store's own monitor does not learn of the end
+        LeaseLookup lookup =
+                new LeaseLookup(
+                        node::regions,
+                        _ -> {
+                            throw new AssertionError("the leases are remote");
+                        });
+        lookup.reachClusterWith(view);
+        for (int budgetBytes : new int[] {1 << 20, 10 * AttachmentIndex.KEY_OVERHEAD_BYTES}) {
+            try (var monitor =
+                    new LeaseMonitor(
+                            node.engine(),
+                            lookup,
+                            ServerEnvironment.DEFAULT.newMetricGroup(),
+                            _ -> {},
+                            budgetBytes)) {
+                await().until(() -> monitor.release(region, LEASE, Consistency.READ_INDEX).join());
+                Predicate<Bytes> visible = key -> !key.equals(keys.get(1_000));
+                assertThat(monitor.keys(LEASE, KeyRange.startingWith(Bytes.utf8("m")), visible))
+                        .isEqualTo(new ScanPage<>(keys.subList(0, 1_000), keys.get(1_001)));
+                assertThat(monitor.keys(LEASE, new KeyRange(keys.get(2_001), Bytes.EMPTY), visible))
+                        .isEqualTo(new ScanPage<>(keys.subList(2_001, 2_500), null));
+                if (budgetBytes < 1 << 20) {
+                    view.ended.add(LEASE);
+                    await().until(() ->
+                            monitor.release(region, LEASE, Consistency.READ_INDEX).join());
+                }
+            }
+        }
+        assertThat(keyCount()).isEqualTo(3);
+    }
+}
