@@ -3,10 +3,7 @@ package io.flaredb.server.expiry;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.RaftCommand;
-import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.server.region.RegionPeer;
-import io.flaredb.storage.datadir.DiskSpaceMonitor;
-import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -34,7 +31,6 @@ final class DeadlineTracker implements AutoCloseable {
 
     private final RegionPeer region;
     private final DeadlineSource source;
-    private final StorageEngine engine;
     private final ExpiryMetrics metrics;
     private final Runnable wakeUp;
     private final DeadlineQueue queue;
@@ -47,14 +43,9 @@ final class DeadlineTracker implements AutoCloseable {
      * @param wakeUp makes the scheduler call {@link #expireDue} again without delay
      */
     DeadlineTracker(
-            RegionPeer region,
-            DeadlineSource source,
-            StorageEngine engine,
-            ExpiryMetrics metrics,
-            Runnable wakeUp) {
+            RegionPeer region, DeadlineSource source, ExpiryMetrics metrics, Runnable wakeUp) {
         this.region = region;
         this.source = source;
-        this.engine = engine;
         this.metrics = metrics;
         this.wakeUp = wakeUp;
         this.queue = new DeadlineQueue(DeadlineQueue.MIN_BUDGET_BYTES);
@@ -116,7 +107,7 @@ final class DeadlineTracker implements AutoCloseable {
 
     private void propose(List<DeadlineQueue.Item> due, long nowMillis) {
         RaftCommand command = source.expire(due.stream().map(DeadlineQueue.Item::key).toList());
-        if (!hasSpaceFor(engine, command)) {
+        if (!region.hasSpaceFor(command)) {
             requeue(due);
             return;
         }
@@ -141,12 +132,6 @@ final class DeadlineTracker implements AutoCloseable {
 
     private void requeue(List<DeadlineQueue.Item> items) {
         items.forEach(item -> queue.offer(item.key(), item.deadlineMillis()));
-    }
-
-    /** Returns whether an entry fits on the disk. Like a delete, it may use the reserved space. */
-    static boolean hasSpaceFor(StorageEngine engine, RaftCommand command) {
-        DiskSpaceMonitor space = engine.replicas().diskSpace();
-        return !space.isLow() || space.tryUseReserve(RaftCommandCodec.sizeOf(command));
     }
 
     @Override

@@ -180,7 +180,7 @@ public final class ExpiryScheduler implements AutoCloseable {
                 for (int i = 0; i < sources.size(); i++) {
                     trackers.add(
                             new DeadlineTracker(
-                                    region, sources.get(i), engine, metrics.get(i), this::wakeUp));
+                                    region, sources.get(i), metrics.get(i), this::wakeUp));
                 }
                 led.put(region, new LedRegion(current.term(), trackers));
             }
@@ -220,7 +220,7 @@ public final class ExpiryScheduler implements AutoCloseable {
     }
 
     private CompletableFuture<?> tick(RegionPeer region) {
-        return DeadlineTracker.hasSpaceFor(engine, TICK)
+        return region.hasSpaceFor(TICK)
                 ? region.propose(TICK)
                 : CompletableFuture.completedFuture(null);
     }

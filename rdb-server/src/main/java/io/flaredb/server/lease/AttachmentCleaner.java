@@ -342,7 +342,12 @@ final class AttachmentCleaner {
                     next++) {
                 bytes += attachments.get(next).key().size();
             }
-            region.propose(new RaftCommand.ExpireAttached(attachments.subList(first, next))).join();
+            RaftCommand command = new RaftCommand.ExpireAttached(attachments.subList(first, next));
+            if (!region.hasSpaceFor(command)) {
+                throw RegionErrors.storeNotWritable(
+                        "disk full, and the space reserved for deletes is exhausted");
+            }
+            region.propose(command).join();
         }
     }
 

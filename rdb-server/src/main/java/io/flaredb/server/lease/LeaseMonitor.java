@@ -60,6 +60,16 @@ public final class LeaseMonitor implements AutoCloseable {
     private static final int PAGE_KEYS = 1_000;
     private static final int PAGE_BYTES = 1 << 20;
 
+    /** A write that attaches keys to leases of other regions. Compared by identity. */
+    private static final class AttachingWrite {
+        final Set<Bytes> leaseIds;
+        final CompletableFuture<Void> finished = new CompletableFuture<>();
+
+        AttachingWrite(Set<Bytes> leaseIds) {
+            this.leaseIds = leaseIds;
+        }
+    }
+
     private final StorageEngine engine;
     private final LeaseLookup lookup;
     private final Consumer<Throwable> onCorruption;
@@ -68,8 +78,8 @@ public final class LeaseMonitor implements AutoCloseable {
     private final MetricGroup metrics;
     private final Map<LeaseUpdate.Kind, Counter> events = new EnumMap<>(LeaseUpdate.Kind.class);
 
-    /** The writes between their check and their result, with the leases that they name. */
-    private final Map<CompletableFuture<Void>, Set<Bytes>> attaching = new ConcurrentHashMap<>();
+    /** The writes between their check and their result. Bounded by the waiting budget. */
+    private final Set<AttachingWrite> attaching = ConcurrentHashMap.newKeySet();
 
     /** The regions that this store leads. Written under the lock of this object. */
     private final Map<RegionPeer, AttachmentCleaner> cleaners = new ConcurrentHashMap<>();
@@ -146,9 +156,10 @@ public final class LeaseMonitor implements AutoCloseable {
             Function<@Nullable Command, CompletableFuture<R>> propose) {
         int sizeBytes = RaftCommandCodec.sizeOf(new RaftCommand.Write(command));
         reserve(sizeBytes);
-        CompletableFuture<Void> finished = new CompletableFuture<>();
-        // Register first: a release that misses this write began after the lease had ended.
-        attaching.put(finished, leaseIds);
+        AttachingWrite write = new AttachingWrite(leaseIds);
+        // Register first: a release that misses this write began before the check, which then sees
+        // the end.
+        attaching.add(write);
         return Futures.started(() -> lookup.findEnded(leaseIds))
                 .exceptionally(failure -> {
                     throw unavailable("cannot check the lease", failure);
@@ -159,9 +170,9 @@ public final class LeaseMonitor implements AutoCloseable {
                                         ? null
                                         : new Command.RejectEndedLease(Collections.min(ended))))
                 .whenComplete((_, _) -> {
-                    attaching.remove(finished);
+                    attaching.remove(write);
                     waitingBudget.release(sizeBytes);
-                    finished.complete(null);
+                    write.finished.complete(null);
                 });
     }
 
@@ -175,9 +186,9 @@ public final class LeaseMonitor implements AutoCloseable {
             RegionPeer region, Bytes leaseId, Consistency consistency) {
         reserve(0);
         CompletableFuture<?>[] writes =
-                attaching.entrySet().stream()
-                        .filter(write -> write.getValue().contains(leaseId))
-                        .map(Map.Entry::getKey)
+                attaching.stream()
+                        .filter(write -> write.leaseIds.contains(leaseId))
+                        .map(write -> write.finished)
                         .toArray(CompletableFuture[]::new);
         return CompletableFuture.allOf(writes)
                 .thenCompose(_ -> region.readIndex(consistency)) // a deposed leader would miss keys

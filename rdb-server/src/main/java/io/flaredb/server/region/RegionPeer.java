@@ -23,6 +23,7 @@ import io.flaredb.server.history.ChangeHistory;
 import io.flaredb.server.history.HistoryBudget;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -325,6 +326,15 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             throw RegionErrors.storeNotWritable(
                     "disk full on too many other replicas of region " + id);
         }
+    }
+
+    /**
+     * Returns whether an entry that adds no data fits on the disk. Like a delete, it may use the
+     * reserved space.
+     */
+    public boolean hasSpaceFor(RaftCommand command) {
+        DiskSpaceMonitor space = engine.replicas().diskSpace();
+        return !space.isLow() || space.tryUseReserve(RaftCommandCodec.sizeOf(command));
     }
 
     /** Returns whether this replica leads and too few followers have disk space for more data. */

@@ -258,6 +258,9 @@ class RequestPathTest {
             if (field.getName().equals("reservation")) {
                 continue; // it would make the read require write permission
             }
+            if (field.getName().equals("expiry")) {
+                continue; // it needs no permission, and an empty one is invalid
+            }
             Object value =
                     switch (field.getName()) {
                         case "context" -> store.context();

@@ -26,6 +26,10 @@ import org.jspecify.annotations.Nullable;
 abstract class StoreRpcTarget extends RpcTarget {
     private static final ByteString PROBE_KEY = ByteString.copyFromUtf8("probe");
 
+    /** The ID of the first lease that the samples grant. */
+    private static final ByteString LEASE_ID =
+            ByteString.fromHex("6c656173652d69640000000000000001");
+
     private @Nullable PlacementDriverServer pd;
     private @Nullable StoreServer store;
     private Region region = Region.getDefaultInstance();
@@ -66,7 +70,15 @@ abstract class StoreRpcTarget extends RpcTarget {
                         "region_id",
                         region.getId(),
                         "region_epoch",
-                        region.getEpoch()));
+                        region.getEpoch(),
+                        "id_prefix",
+                        LEASE_ID.substring(0, Long.BYTES),
+                        "lease_id",
+                        LEASE_ID,
+                        "lease_ids",
+                        LEASE_ID,
+                        "ttl_ms",
+                        1_000L));
     }
 
     @Override
