@@ -156,33 +156,21 @@ public final class LeaseRequests {
                 });
     }
 
-    /**
-     * Deletes the keys of an ended lease in a range, in all its regions concurrently. Each page
-     * after a region's first gets the full timeout, so that the timeout does not limit the number
-     * of keys.
-     */
+    /** Deletes the keys of an ended lease in a range, in all its regions concurrently. */
     public CompletableFuture<Void> release(Bytes id, KeyRange range) {
+        ScanPager.PageReader<Bytes> pages =
+                (remaining, unusedLimit, unusedDeadline) -> releasePage(id, remaining);
         return RegionSplitter.split(kv, range, deadline)
                 .thenCompose(parts ->
                         CompletableFuture.allOf(
                                 parts.stream()
                                         .map(part ->
                                                 ScanPager.all(
-                                                        (remaining, unusedLimit, first) ->
-                                                                releasePage(
-                                                                        id,
-                                                                        remaining,
-                                                                        remaining.equals(part)
-                                                                                ? first
-                                                                                : first.renewed()),
-                                                        part,
-                                                        Long.MAX_VALUE,
-                                                        deadline))
+                                                        pages, part, Long.MAX_VALUE, deadline))
                                         .toArray(CompletableFuture<?>[]::new)));
     }
 
-    private CompletableFuture<Page<Bytes>> releasePage(
-            Bytes id, KeyRange range, Deadline pageDeadline) {
+    private CompletableFuture<Page<Bytes>> releasePage(Bytes id, KeyRange range) {
         return ScanPager.readPage(
                 kv,
                 KvMethod.LEASE_RELEASE,
@@ -198,7 +186,7 @@ public final class LeaseRequests {
                 response ->
                         new ScanPager.Chunk<Bytes>(
                                 List.of(), response.hasResumeKey(), response.getResumeKey()),
-                pageDeadline);
+                deadline);
     }
 
     /** Reads the first page of the keys in a range that are attached to a lease. */
