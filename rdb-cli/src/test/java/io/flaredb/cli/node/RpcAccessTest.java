@@ -33,9 +33,17 @@ import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.BatchResponse;
 import io.flaredb.proto.kv.CasIncrementRequest;
 import io.flaredb.proto.kv.CasOperation;
+import io.flaredb.proto.kv.CasPutRequest;
+import io.flaredb.proto.kv.ExpiryChange;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseGetRequest;
+import io.flaredb.proto.kv.LeaseGrantRequest;
+import io.flaredb.proto.kv.LeaseKeepAliveRequest;
+import io.flaredb.proto.kv.LeaseKeysRequest;
+import io.flaredb.proto.kv.LeaseReleaseRequest;
+import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
@@ -115,6 +123,8 @@ class RpcAccessTest {
                     PlacementDriver/StreamTso PlacementDriver/GetRegion PlacementDriver/ScanRegions
                     PlacementDriver/GetStore PlacementDriver/ListStores PlacementDriver/GetConfig
                     PlacementDriver/ListSchedulers FlareRegion/CheckWritable FlareKv/BatchCommands
+                    FlareKv/LeaseGrant FlareKv/LeaseKeepAlive FlareKv/LeaseRevoke FlareKv/LeaseGet
+                    FlareKv/LeaseKeys FlareKv/LeaseRelease
                     """);
 
     /** The RPCs that no user may call. */
@@ -130,6 +140,8 @@ class RpcAccessTest {
                     AddressProbe/CheckAddress ClusterInit/GetNodeInfo StoreCheckpoint/GetGeneration
                     StoreCheckpoint/GetStoreReport StoreCheckpoint/FencePd PolicyDistribution/PushPolicy
                     """);
+
+    private static final ByteString UNKNOWN_LEASE = ByteString.copyFrom(new byte[16]);
 
     private final List<ManagedChannel> channels = new ArrayList<>();
     private final List<CompletableFuture<NodeServer>> nodes = new ArrayList<>();
@@ -285,10 +297,47 @@ class RpcAccessTest {
             for (KvMethod<?, ?> method : KvMethod.values()) {
                 String rpc = method.descriptor().getFullMethodName();
                 assertThat(call(alice, rpc, keyRequest(method, "app/b"))).as(rpc).isEqualTo(OK);
+                // A lease is protected by its owner, and not by key permissions.
                 assertThat(call(alice, rpc, keyRequest(method, "secret")))
                         .as(rpc)
-                        .isEqualTo(PERMISSION_DENIED);
+                        .isEqualTo(method.name().startsWith("Lease") ? OK : PERMISSION_DENIED);
             }
+        }
+    }
+
+    @Test
+    void everyNodeForwardsLeaseRequestsAsTheirCaller() {
+        for (int node = 0; node < nodes.size(); node++) {
+            var alice =
+                    FlareKvGrpc.newBlockingStub(
+                            connect(node, ca.client("alice").channelCredentials()));
+            var guest =
+                    FlareKvGrpc.newBlockingStub(
+                            connect(node, ca.client("guest").channelCredentials()));
+            ByteString id =
+                    alice.leaseGrant(LeaseGrantRequest.newBuilder().setTtlMs(600_000).build())
+                            .getLeaseId();
+            alice.casPut(
+                    CasPutRequest.newBuilder()
+                            .setKey(copyFromUtf8("app/leased"))
+                            .setExpiry(ExpiryChange.newBuilder().setLeaseId(id))
+                            .build());
+            var get = LeaseGetRequest.newBuilder().addLeaseIds(id).build();
+            var keepAlive = LeaseKeepAliveRequest.newBuilder().addLeaseIds(id).build();
+            var revoke = LeaseRevokeRequest.newBuilder().setLeaseId(id).build();
+            var keys = LeaseKeysRequest.newBuilder().setLeaseId(id).build();
+
+            assertThatThrownBy(() -> guest.leaseGet(get)).hasMessageContaining("PERMISSION_DENIED");
+            assertThatThrownBy(() -> guest.leaseKeepAlive(keepAlive))
+                    .hasMessageContaining("PERMISSION_DENIED");
+            assertThatThrownBy(() -> guest.leaseRevoke(revoke))
+                    .hasMessageContaining("PERMISSION_DENIED");
+            assertThat(guest.leaseKeys(keys).getKeysList()).isEmpty();
+            guest.leaseRelease(LeaseReleaseRequest.newBuilder().setLeaseId(id).build());
+
+            assertThat(alice.leaseKeys(keys).getKeysList()).hasSize(1);
+            assertThat(alice.leaseGet(get).getLeases(0).getOwner()).isEqualTo("alice");
+            assertThat(alice.leaseRevoke(revoke).hasLeaseEnded()).isFalse();
         }
     }
 
@@ -576,6 +625,9 @@ class RpcAccessTest {
                         case "start_key" -> keys.getFirst();
                         case "keys" -> keys;
                         case "limit" -> 10;
+                        case "ttl_ms" -> 60_000L;
+                        case "lease_id" -> UNKNOWN_LEASE;
+                        case "lease_ids" -> List.of(UNKNOWN_LEASE);
                         case "entries" ->
                                 keys.stream()
                                         .map(key -> KeyValue.newBuilder().setKey(key).build())
