@@ -23,6 +23,7 @@ import picocli.CommandLine.ScopeType;
             "5:cluster unavailable or request timed out; nothing was changed",
             "6:outcome unknown; the write may or may not have been applied",
             "7:access denied or TLS handshake failed; nothing was changed",
+            "8:the lock or the leadership was lost",
             "130:interrupted by Ctrl-C; a write in flight may still be applied",
             "141:stdout was closed, for example by head",
             "143:terminated by SIGTERM; a write in flight may still be applied"

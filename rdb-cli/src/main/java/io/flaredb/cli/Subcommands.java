@@ -19,6 +19,8 @@ import io.flaredb.cli.kv.LeaseCommand;
 import io.flaredb.cli.kv.RawCommand;
 import io.flaredb.cli.kv.TsoCommand;
 import io.flaredb.cli.kv.WatchCommand;
+import io.flaredb.cli.lock.ElectCommand;
+import io.flaredb.cli.lock.LockCommand;
 import io.flaredb.cli.node.InitCommand;
 import io.flaredb.cli.node.NodeCommand;
 import io.flaredb.cli.tls.CertCommand;
@@ -47,6 +49,8 @@ final class Subcommands {
                     CasCommand.class,
                     LeaseCommand.class,
                     WatchCommand.class,
+                    LockCommand.class,
+                    ElectCommand.class,
                     TsoCommand.class,
                     StatusCommand.class,
                     HealthCommand.class,

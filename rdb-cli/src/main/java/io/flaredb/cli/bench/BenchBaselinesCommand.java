@@ -13,6 +13,7 @@ import io.flaredb.bench.baseline.BaselineRunner.Measured;
 import io.flaredb.bench.load.LoadRunner;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.InterruptOnShutdown;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;

@@ -15,6 +15,7 @@ import io.flaredb.bench.report.PlotReport;
 import io.flaredb.bench.report.Report;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.InterruptOnShutdown;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;

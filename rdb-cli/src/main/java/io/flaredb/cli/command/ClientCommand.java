@@ -31,8 +31,13 @@ public abstract class ClientCommand implements Callable<Integer> {
         try (FlareDb db = connect()) {
             ExitCode exitCode = run(db, output);
             output.finish();
-            return exitCode.number();
+            return exitStatus(exitCode);
         }
+    }
+
+    /** Returns the process's exit status for the result of {@link #run}. */
+    protected int exitStatus(ExitCode result) {
+        return result.number();
     }
 
     /** Creates a client from the options. The caller must close it. */

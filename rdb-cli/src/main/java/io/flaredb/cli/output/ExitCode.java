@@ -23,6 +23,8 @@ public enum ExitCode {
     OUTCOME_UNKNOWN(6, "outcome_unknown"),
     /** Authentication, authorization or the TLS handshake failed. Nothing was changed. */
     ACCESS_DENIED(7, "access_denied"),
+    /** A lock or a leadership was lost, or could not be renewed in time. */
+    LOCK_LOST(8, "lock_lost"),
     /** Stdout was closed. Shells report the same status for a process that SIGPIPE terminates. */
     BROKEN_PIPE(141, "broken_pipe");
 

@@ -1,4 +1,4 @@
-package io.flaredb.cli.bench;
+package io.flaredb.cli.command;
 
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -6,9 +6,9 @@ import java.util.concurrent.TimeUnit;
 /**
  * Interrupts the creating thread when the JVM shuts down, and delays the shutdown for up to 20 s
  * until this object is closed. A benchmark uses the time to report partial results and delete its
- * temporary files.
+ * temporary files, and the holder of a lock uses it to release the lock.
  */
-final class InterruptOnShutdown implements AutoCloseable {
+public final class InterruptOnShutdown implements AutoCloseable {
     private static final long WAIT_SECONDS = 10;
 
     private final Thread owner = Thread.currentThread();
@@ -17,7 +17,8 @@ final class InterruptOnShutdown implements AutoCloseable {
 
     private InterruptOnShutdown() {}
 
-    static InterruptOnShutdown ofThisThread() {
+    /** Guards the calling thread. It is interrupted again after 10 s. */
+    public static InterruptOnShutdown ofThisThread() {
         InterruptOnShutdown guard = new InterruptOnShutdown();
         Runtime.getRuntime().addShutdownHook(guard.shutdownHook);
         return guard;

@@ -1,0 +1,117 @@
+package io.flaredb.cli.lock;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.command.InterruptOnShutdown;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.recipe.HeldLock;
+import io.flaredb.client.recipe.Recipes;
+import java.time.Duration;
+import java.time.temporal.ChronoUnit;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/**
+ * Base class for commands that wait for a lock or an election. A signal interrupts the command, so
+ * that it leaves the queue or releases the lock before the process exits.
+ */
+abstract class ContenderCommand extends ClientCommand {
+    @Parameters(
+            index = "0",
+            paramLabel = "NAME",
+            description = "The CAS key of the lock or election.")
+    private String name;
+
+    @Option(
+            names = "--ttl",
+            paramLabel = "DURATION",
+            converter = Ttl.class,
+            description =
+                    "How long NAME stays taken if this process crashes or loses its connection."
+                            + " Default: 10s.")
+    Duration ttl = Recipes.DEFAULT_TTL;
+
+    @Option(
+            names = "--wait",
+            paramLabel = "DURATION",
+            converter = Wait.class,
+            description =
+                    "Exit with 3 if NAME is not free within this time; 0 does not wait. Default:"
+                            + " no limit.")
+    Duration wait = ChronoUnit.FOREVER.getDuration();
+
+    @Override
+    protected final ExitCode run(FlareDb db, Output output) {
+        Bytes key = options.decode("NAME", name);
+        // Closing the client removes its waiter key, so that must precede the JVM's exit.
+        try (InterruptOnShutdown _ = InterruptOnShutdown.ofThisThread();
+                db) {
+            return contend(db, key, output);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return ExitCode.FAILED; // the JVM exits with the status of the signal
+        }
+    }
+
+    abstract ExitCode contend(FlareDb db, Bytes name, Output output) throws InterruptedException;
+
+    /** The callbacks only complete futures, and a loss must not wait for a thread. */
+    @Override
+    protected final Executor executor() {
+        return Runnable::run;
+    }
+
+    /**
+     * Reads the key, which also fails the command if the cluster is unreachable. Waiting for a lock
+     * would retry without a limit.
+     */
+    final void reportIfWaiting(FlareDb db, Bytes key, Output output) {
+        if (db.cas().get(key).isPresent() && !wait.isZero() && !output.isJson()) {
+            output.diagnostic("waiting for \"" + output.encoded(key) + '"');
+        }
+    }
+
+    static CompletableFuture<Void> lossOf(HeldLock held) {
+        CompletableFuture<Void> lost = new CompletableFuture<>();
+        held.onLost(() -> lost.complete(null));
+        return lost;
+    }
+
+    /** Waits until a future completes or the time has passed. Rethrows the future's failure. */
+    static void await(CompletableFuture<?> future, Duration limit) throws InterruptedException {
+        try {
+            future.get(TimeUnit.NANOSECONDS.convert(limit), TimeUnit.NANOSECONDS);
+        } catch (TimeoutException e) {
+            // The caller checks the state.
+        } catch (ExecutionException e) {
+            throw e.getCause() instanceof RuntimeException cause
+                    ? cause
+                    : new IllegalStateException(e.getCause());
+        }
+    }
+
+    static final class Ttl extends Converters.Durations {
+        Ttl() {
+            super(Duration.ofSeconds(1), Duration.ofDays(1), "1s and 1440m");
+        }
+    }
+
+    static final class Wait extends Converters.Durations {
+        Wait() {
+            super(Duration.ZERO, Duration.ofDays(1), "0s and 1440m");
+        }
+
+        @Override
+        public Duration convert(String text) {
+            return text.equals("0") ? Duration.ZERO : super.convert(text);
+        }
+    }
+}

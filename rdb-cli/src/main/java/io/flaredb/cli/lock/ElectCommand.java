@@ -1,0 +1,143 @@
+package io.flaredb.cli.lock;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.cli.output.Uint64;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.recipe.ElectedLeader;
+import io.flaredb.client.recipe.Election;
+import io.flaredb.client.recipe.ElectionListener;
+import io.flaredb.client.recipe.Leadership;
+import io.flaredb.client.watch.Watch;
+import java.time.temporal.ChronoUnit;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
+
+/** Implements {@code flaredb elect}, which campaigns in a leader election or observes it. */
+@Command(
+        name = "elect",
+        description = "Campaign in a leader election, or observe it.",
+        footer = {
+            "%nA candidate prints one line when it is elected, and leads until Ctrl-C or SIGTERM."
+                    + " It exits with 8 if it loses the leadership. An observer prints one line"
+                    + " for the current state and for each change. The fields are tab-separated:",
+            "  leader TOKEN VALUE",
+            "  none",
+            "%nExamples:",
+            "  flaredb elect elections/scheduler node-1:8080",
+            "  flaredb elect elections/scheduler --observe"
+        })
+public final class ElectCommand extends ContenderCommand {
+    @Spec private CommandSpec spec;
+
+    @Parameters(
+            index = "1",
+            arity = "0..1",
+            paramLabel = "VALUE",
+            description = "The value that the leader publishes, such as its address.")
+    private @Nullable String value;
+
+    @Option(names = "--observe", description = "Print the leaders instead of campaigning.")
+    private boolean observe;
+
+    @Option(
+            names = "--count",
+            paramLabel = "N",
+            converter = Count.class,
+            description = "With --observe, exit after N lines. Default: no limit.")
+    private @Nullable Integer count;
+
+    record LeaderJson(String type, Uint64 token, Bytes value) {}
+
+    record NoLeaderJson(String type) {}
+
+    @Override
+    ExitCode contend(FlareDb db, Bytes name, Output output) throws InterruptedException {
+        if (observe == (value != null)) {
+            throw usage("specify exactly one of VALUE and --observe");
+        }
+        Election election = db.recipes().election(name, ttl);
+        if (value == null) {
+            return observe(election, output);
+        }
+        if (count != null) {
+            throw usage("--count requires --observe");
+        }
+        Bytes published = options.decode("VALUE", value);
+        String label = "election \"" + output.encoded(name) + '"';
+        reportIfWaiting(db, name, output);
+        Optional<Leadership> won = election.tryCampaign(published, wait);
+        if (won.isEmpty()) {
+            throw new CommandException(ExitCode.CONFLICT, label + " has another leader");
+        }
+        try (Leadership leadership = won.get()) {
+            print(Optional.of(new ElectedLeader(published, leadership.token())), output);
+            await(lossOf(leadership), ChronoUnit.FOREVER.getDuration());
+        }
+        throw new CommandException(ExitCode.LOCK_LOST, "the leadership of " + label + " was lost");
+    }
+
+    private ExitCode observe(Election election, Output output) throws InterruptedException {
+        CompletableFuture<Void> finished = new CompletableFuture<>();
+        ElectionListener printer =
+                new ElectionListener() {
+                    private long printed;
+
+                    @Override
+                    public void onLeader(Optional<ElectedLeader> leader) {
+                        if (!finished.isDone()) {
+                            print(leader, output);
+                        }
+                        if (count != null && ++printed == count) {
+                            finished.complete(null);
+                        }
+                    }
+
+                    @Override
+                    public void onError(Throwable error) {
+                        finished.completeExceptionally(error);
+                    }
+                };
+        try (Watch _ = election.observe(printer)) {
+            await(finished, ChronoUnit.FOREVER.getDuration());
+        }
+        return ExitCode.OK;
+    }
+
+    private static void print(Optional<ElectedLeader> current, Output output) {
+        if (current.isPresent()) {
+            Uint64 token = new Uint64(current.get().token());
+            Bytes published = current.get().value();
+            if (output.isJson()) {
+                output.json(new LeaderJson("leader", token, published));
+            } else {
+                output.line("leader\t" + token + '\t' + output.encoded(published));
+            }
+        } else if (output.isJson()) {
+            output.json(new NoLeaderJson("none"));
+        } else {
+            output.line("none");
+        }
+        output.finish();
+    }
+
+    private ParameterException usage(String message) {
+        return new ParameterException(spec.commandLine(), message);
+    }
+
+    static final class Count extends Converters.Count {
+        Count() {
+            super(Integer.MAX_VALUE);
+        }
+    }
+}

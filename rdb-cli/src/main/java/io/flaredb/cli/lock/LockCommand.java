@@ -1,0 +1,136 @@
+package io.flaredb.cli.lock;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.recipe.DistributedLock;
+import io.flaredb.client.recipe.HeldLock;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Parameters;
+
+/** Implements {@code flaredb lock}, which runs a command while it holds a lock. */
+@Command(
+        name = "lock",
+        description = "Run a command while holding a lock.",
+        showEndOfOptionsDelimiterInUsageHelp = true,
+        footer = {
+            "%nThe command receives the lock's fencing token in FLAREDB_FENCING_TOKEN, and its exit"
+                    + " code is returned. If the lock is lost or cannot be renewed, the command and"
+                    + " its descendants get SIGTERM and then SIGKILL, and the exit code is 8.",
+            "%nExamples:",
+            "  flaredb lock locks/backup -- ./backup.sh",
+            "  flaredb lock locks/report --ttl 30s --wait 0 -- make report"
+        })
+public final class LockCommand extends ContenderCommand {
+    /** The longest time between SIGTERM and SIGKILL. */
+    private static final Duration MAX_GRACE = Duration.ofSeconds(10);
+
+    /** The time between SIGTERM and SIGKILL when another contender may already hold the lock. */
+    private static final Duration GRACE_AFTER_LOSS = Duration.ofSeconds(1);
+
+    private static final int CANNOT_EXECUTE = 126;
+    private static final int COMMAND_NOT_FOUND = 127;
+
+    @Parameters(
+            index = "1..*",
+            arity = "1..*",
+            paramLabel = "COMMAND",
+            description = "The command and its arguments.")
+    private List<String> command;
+
+    private int commandStatus;
+
+    @Override
+    ExitCode contend(FlareDb db, Bytes name, Output output) throws InterruptedException {
+        DistributedLock lock = db.recipes().lock(name, ttl);
+        String label = "lock \"" + output.encoded(name) + '"';
+        reportIfWaiting(db, name, output);
+        Optional<HeldLock> acquired = lock.tryAcquire(wait);
+        if (acquired.isEmpty()) {
+            throw new CommandException(
+                    ExitCode.CONFLICT, label + " is taken; the command was not run");
+        }
+        try (HeldLock held = acquired.get();
+                ProcessTree process = ProcessTree.start(processBuilder(held))) {
+            if (!supervise(process, held)) {
+                throw new CommandException(
+                        ExitCode.LOCK_LOST,
+                        label + " was lost or could not be renewed; the command was terminated");
+            }
+            commandStatus = process.exitCode();
+        } catch (IOException e) {
+            output.diagnostic(String.valueOf(e.getMessage()));
+            boolean missing = String.valueOf(e.getMessage()).contains("No such file");
+            commandStatus = missing ? COMMAND_NOT_FOUND : CANNOT_EXECUTE;
+        }
+        return ExitCode.OK;
+    }
+
+    @Override
+    protected int exitStatus(ExitCode result) {
+        return result == ExitCode.OK ? commandStatus : result.number();
+    }
+
+    private ProcessBuilder processBuilder(HeldLock held) {
+        ProcessBuilder builder = new ProcessBuilder(command).inheritIO();
+        Map<String, String> variables = builder.environment();
+        variables.put("FLAREDB_FENCING_TOKEN", Long.toUnsignedString(held.token()));
+        String callerLocale = variables.remove("FLAREDB_CALLER_LC_ALL"); // set by bin/flaredb
+        if (callerLocale != null) {
+            variables.compute("LC_ALL", (_, _) -> callerLocale.isEmpty() ? null : callerLocale);
+        }
+        return builder;
+    }
+
+    /**
+     * Waits for the command. Stops it while the lock is still valid if renewals fail, so that it
+     * does not overlap with the next holder's command.
+     *
+     * @return whether the command has ended by itself while the lock was held
+     */
+    private boolean supervise(ProcessTree process, HeldLock held) throws InterruptedException {
+        CompletableFuture<Void> lost = lossOf(held);
+        CompletableFuture<?> ended = CompletableFuture.anyOf(process.onCommandExit(), lost);
+        Duration grace = Collections.min(List.of(ttl.dividedBy(5), MAX_GRACE));
+        try {
+            Duration safe = held.remaining().minus(grace);
+            while (safe.isPositive() && !ended.isDone()) {
+                await(ended, safe);
+                safe = held.remaining().minus(grace);
+            }
+        } catch (InterruptedException e) {
+            stop(process, held, lost, MAX_GRACE);
+            throw e;
+        }
+        if (process.onCommandExit().isDone() && held.isHeld()) {
+            return true;
+        }
+        stop(process, held, lost, grace);
+        return false;
+    }
+
+    private static void stop(
+            ProcessTree process, HeldLock held, CompletableFuture<Void> lost, Duration grace)
+            throws InterruptedException {
+        try {
+            CompletableFuture<?> exited = process.terminate();
+            if (held.isHeld()) {
+                await(CompletableFuture.anyOf(exited, lost), grace);
+            } else {
+                await(exited, Collections.min(List.of(grace, GRACE_AFTER_LOSS)));
+            }
+        } finally {
+            process.kill();
+        }
+        await(process.onCommandExit(), GRACE_AFTER_LOSS);
+    }
+}

@@ -1,0 +1,231 @@
+package io.flaredb.embedded;
+
+import static io.flaredb.bytes.Bytes.utf8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.CasBatchResult;
+import io.flaredb.client.Expiry;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.coordination.RecipeClient;
+import io.flaredb.client.lease.LeaseId;
+import io.flaredb.client.recipe.DistributedLock;
+import io.flaredb.client.recipe.HeldLock;
+import io.flaredb.client.recipe.PrefixCache;
+import io.flaredb.client.watch.AsyncWatches;
+import io.flaredb.client.watch.Watch;
+import io.flaredb.client.watch.WatchListener;
+import io.flaredb.client.watch.WatchOptions;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+/** Runs the recipe contract over gRPC, and tests the failures that need separate clients. */
+@SuppressWarnings("NullAway.Init")
+class RemoteRecipeTest extends RecipeContract {
+    private final List<FlareDb> others = new ArrayList<>();
+    private LocalCluster cluster;
+
+    @Override
+    FlareDb open(Path dataDir) {
+        cluster = LocalCluster.start(dataDir);
+        return FlareDb.connect(cluster.placementAddress(), FlareDbContract.OPTIONS);
+    }
+
+    @Override
+    FlareDb otherClient() {
+        others.add(FlareDb.connect(cluster.placementAddress(), FlareDbContract.OPTIONS));
+        return others.getLast();
+    }
+
+    @AfterEach
+    void closeOtherClients() {
+        others.forEach(FlareDb::close);
+        others.clear();
+    }
+
+    @Override
+    void stopServers() {
+        cluster.close();
+    }
+
+    @Test
+    void grantsTheLockInOrderOfArrival() throws Exception {
+        Bytes name = utf8("ordered");
+        HeldLock held = lock(db, name).acquire();
+        List<CompletableFuture<HeldLock>> waiters = new ArrayList<>();
+        for (int i = 0; i < 4; i++) {
+            // A new client has no view, so its ticket comes from a linearizable read.
+            waiters.add(enqueue(otherClient(), name));
+        }
+        for (CompletableFuture<HeldLock> waiter : waiters) {
+            held.close();
+            assertThat(lock(db, name).tryAcquire(Duration.ZERO)).as("barging").isEmpty();
+            held = result(waiter);
+        }
+        held.close();
+        assertThat(keysOf(name)).isEmpty();
+    }
+
+    /** The holder stops renewing, as a paused process does, and then uses its old guard. */
+    @Test
+    void fencesAHolderWhoseLeaseHasExpired() throws Exception {
+        Bytes name = utf8("paused");
+        FlareDb paused = otherClient();
+        HeldLock former = paused.recipes().lock(name, Duration.ofSeconds(1)).acquire();
+
+        paused.close();
+
+        try (HeldLock next = lock(db, name).acquire()) {
+            assertThat(former.isHeld()).isFalse();
+            result(lossOf(former));
+            assertThat(next.token()).isGreaterThan(former.token());
+            assertThat(guardedWrite(former)).isInstanceOf(CasBatchResult.Conflict.class);
+            assertThat(guardedWrite(next)).isInstanceOf(CasBatchResult.Swapped.class);
+        }
+    }
+
+    /** The slow contender receives no event until the fast ones can no longer proceed. */
+    @Test
+    void fastContendersCannotStarveASlowOne() throws Exception {
+        Bytes name = utf8("fair");
+        CompletableFuture<Void> gate = new CompletableFuture<>();
+        AtomicInteger acquisitions = new AtomicInteger();
+        AtomicBoolean stop = new AtomicBoolean();
+        FlareDb client = otherClient();
+        try (Timer timer = new Timer("slow-contender");
+                ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
+            RecipeClient slow =
+                    new RecipeClient(
+                            client.cas().async(),
+                            client.leases().async(),
+                            new GatedWatches(client.watches().async(), gate),
+                            timer,
+                            FlareDbContract.OPTIONS);
+            HeldLock first = lock(db, name).acquire();
+            CompletableFuture<HeldLock> waiter = slow.async().lock(name, LONG_TTL).acquire();
+            awaitTrue(() -> keysOf(name).size() == 2);
+            List<Future<?>> fast = new ArrayList<>();
+            for (int i = 0; i < 3; i++) {
+                DistributedLock lock = lock(otherClient(), name);
+                fast.add(
+                        threads.submit(() -> {
+                            while (!stop.get()) {
+                                try (HeldLock _ = lock.acquire()) {
+                                    acquisitions.incrementAndGet();
+                                }
+                            }
+                            return null;
+                        }));
+            }
+            try {
+                awaitTrue(() -> keysOf(name).size() == 5);
+                first.close();
+                assertThat(lock(db, name).tryAcquire(Duration.ofMillis(200))).isEmpty();
+                assertThat(acquisitions).hasValue(0);
+            } finally {
+                stop.set(true);
+                gate.complete(null);
+                result(waiter).close();
+            }
+            for (Future<?> contender : fast) {
+                result(contender);
+            }
+            slow.close();
+        }
+    }
+
+    @Test
+    void deadWaiterDelaysTheQueueUntilItsLeaseEnds() throws Exception {
+        Bytes name = utf8("dead");
+        HeldLock held = lock(db, name).acquire();
+        LeaseId dead = db.leases().grantUnmanaged(LONG_TTL);
+        Bytes waiterKey = utf8("dead\0waiter/0000000000000001-" + dead);
+        db.cas().put(waiterKey, utf8("dead"), Expiry.lease(dead));
+        CompletableFuture<HeldLock> waiter = enqueue(otherClient(), name);
+
+        held.close();
+        assertThat(waiter).isNotDone();
+        db.leases().revoke(dead);
+
+        result(waiter).close();
+        assertThat(keysOf(name)).isEmpty();
+    }
+
+    @Test
+    void closingAClientFailsItsWaitersAndRemovesTheirKeys() throws Exception {
+        Bytes name = utf8("closed");
+        FlareDb client = otherClient();
+        try (HeldLock _ = lock(db, name).acquire()) {
+            CompletableFuture<HeldLock> waiter = enqueue(client, name);
+
+            client.close();
+
+            assertThatThrownBy(() -> result(waiter))
+                    .hasCauseInstanceOf(RequestRejectedException.class);
+            awaitTrue(() -> keysOf(name).size() == 1);
+            assertThatThrownBy(() -> lock(client, name).acquire())
+                    .hasMessage("this client is closed");
+        }
+    }
+
+    @Test
+    void holderWaiterAndCacheSurviveARestart() throws Exception {
+        Bytes name = utf8("restart");
+        HeldLock held = lock(db, name).acquire();
+        CompletableFuture<HeldLock> waiter = enqueue(otherClient(), name);
+        try (PrefixCache cache = db.recipes().cache(utf8("settings/"));
+                FlareDb impatient =
+                        FlareDb.connect(
+                                cluster.placementAddress(),
+                                FlareDbContract.OPTIONS.withTimeout(Duration.ofMillis(100)))) {
+            cluster.restart(() -> {
+                awaitTrue(() -> !cache.isCurrent());
+                assertThatThrownBy(() -> lock(impatient, name).tryAcquire(Duration.ZERO))
+                        .isInstanceOf(UnavailableException.class);
+            });
+
+            db.cas().put(utf8("settings/a"), utf8("1"));
+            awaitTrue(() -> cache.isCurrent() && cache.get(utf8("settings/a")).isPresent());
+        }
+        assertThat(held.isHeld()).isTrue();
+        held.close();
+        result(waiter).close();
+    }
+
+    /** Holds back all events until a future completes. */
+    private record GatedWatches(AsyncWatches watches, CompletableFuture<Void> gate)
+            implements AsyncWatches {
+        @Override
+        public CompletableFuture<Watch> watch(
+                KeyRange range, WatchOptions options, WatchListener listener) {
+            return watches.watch(
+                    range,
+                    options,
+                    event -> {
+                        gate.join();
+                        listener.onEvent(event);
+                    });
+        }
+
+        @Override
+        public CompletableFuture<Watch> watch(
+                Bytes key, WatchOptions options, WatchListener listener) {
+            return watch(new KeyRange(key, key.next()), options, listener);
+        }
+    }
+}
