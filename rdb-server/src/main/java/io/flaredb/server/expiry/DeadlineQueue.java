@@ -31,7 +31,7 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
     static final long SCAN_LEAD_MILLIS = 10_000;
 
     /** A key and its deadline, ordered by deadline. */
-    record Item(long deadlineMillis, Bytes key) implements Comparable<Item> {
+    private record Item(long deadlineMillis, Bytes key) implements Comparable<Item> {
         @Override
         public int compareTo(Item other) {
             int deadlines = Long.compare(deadlineMillis, other.deadlineMillis);
@@ -89,9 +89,9 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
         }
     }
 
-    /** Removes and returns the earliest deadlines that are before {@code nowMillis}. */
-    synchronized List<Item> pollDue(long nowMillis, int maxItems, int maxKeyBytes) {
-        List<Item> due = new ArrayList<>();
+    /** Removes the earliest deadlines that are before {@code nowMillis}, and returns their keys. */
+    synchronized List<Bytes> pollDue(long nowMillis, int maxItems, int maxKeyBytes) {
+        List<Bytes> due = new ArrayList<>();
         int keyBytes = 0;
         while (due.size() < maxItems
                 && keyBytes < maxKeyBytes
@@ -99,7 +99,7 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
                 && byDeadline.first().deadlineMillis() < nowMillis) {
             Item first = byDeadline.first();
             remove(first);
-            due.add(first);
+            due.add(first.key());
             keyBytes += first.key().size();
         }
         return due;

@@ -6,6 +6,7 @@ import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.server.region.RegionPeer;
 import java.util.List;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
@@ -27,6 +28,7 @@ final class DeadlineTracker implements AutoCloseable {
     private static final int MAX_ENTRY_KEYS = 2_048;
 
     private static final int MAX_ENTRY_KEY_BYTES = 128 * 1024;
+    private static final long RETRY_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
     private static final int SCAN_PAGE_ENTRIES = 8_192;
 
     private final RegionPeer region;
@@ -36,6 +38,7 @@ final class DeadlineTracker implements AutoCloseable {
     private final DeadlineQueue queue;
     private final Runnable unsubscribe;
     private final AtomicInteger inFlight = new AtomicInteger();
+    private volatile long nextScanNanos = System.nanoTime();
     private volatile boolean scanning;
     private volatile boolean closed;
 
@@ -59,7 +62,7 @@ final class DeadlineTracker implements AutoCloseable {
 
     /** Starts to refill the queue if the deadlines that it omits are near. */
     void scanIfNeeded(long nowMillis, Executor scanner, Consumer<Throwable> onFailure) {
-        if (!scanning && queue.tryBeginScan(nowMillis)) {
+        if (!scanning && System.nanoTime() - nextScanNanos >= 0 && queue.tryBeginScan(nowMillis)) {
             scanning = true;
             scanner.execute(() -> {
                 try {
@@ -67,7 +70,7 @@ final class DeadlineTracker implements AutoCloseable {
                     scanning = false;
                     wakeUp.run();
                 } catch (RuntimeException | Error e) {
-                    queue.invalidate();
+                    startOver();
                     scanning = false;
                     if (!closed) {
                         onFailure.accept(e);
@@ -91,24 +94,22 @@ final class DeadlineTracker implements AutoCloseable {
 
     /** Proposes the expiry of the deadlines before {@code nowMillis}. Never blocks. */
     void expireDue(long nowMillis) {
-        // Bounded, because a proposal can fail immediately.
-        for (int free = MAX_IN_FLIGHT - inFlight.get(); free > 0; free--) {
-            List<DeadlineQueue.Item> due =
+        while (inFlight.get() < MAX_IN_FLIGHT && queue.firstMillis() < nowMillis) {
+            List<Bytes> due =
                     queue.pollDue(
                             nowMillis,
                             Math.min(MAX_ENTRY_KEYS, source.maxKeys()),
                             MAX_ENTRY_KEY_BYTES);
-            if (due.isEmpty()) {
-                return;
+            if (!due.isEmpty()) {
+                propose(due, nowMillis);
             }
-            propose(due, nowMillis);
         }
     }
 
-    private void propose(List<DeadlineQueue.Item> due, long nowMillis) {
-        RaftCommand command = source.expire(due.stream().map(DeadlineQueue.Item::key).toList());
+    private void propose(List<Bytes> due, long nowMillis) {
+        RaftCommand command = source.expire(due);
         if (!region.hasSpaceFor(command)) {
-            requeue(due);
+            startOver();
             return;
         }
         inFlight.incrementAndGet();
@@ -120,7 +121,7 @@ final class DeadlineTracker implements AutoCloseable {
                                 "expiry in region {} failed and will be retried: {}",
                                 region.id(),
                                 failure.toString());
-                        requeue(due);
+                        startOver();
                         return;
                     }
                     metrics.processed.increment(due.size());
@@ -130,8 +131,10 @@ final class DeadlineTracker implements AutoCloseable {
                 });
     }
 
-    private void requeue(List<DeadlineQueue.Item> items) {
-        items.forEach(item -> queue.offer(item.key(), item.deadlineMillis()));
+    /** Discards the queue, which may now lack deadlines. A scan refills it after a delay. */
+    private void startOver() {
+        nextScanNanos = System.nanoTime() + RETRY_DELAY_NANOS;
+        queue.invalidate();
     }
 
     @Override

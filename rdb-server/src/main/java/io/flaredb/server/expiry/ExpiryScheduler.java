@@ -49,6 +49,7 @@ public final class ExpiryScheduler implements AutoCloseable {
     private static final long NEAR_TICK_MILLIS = 1_000;
     private static final long FAR_TICK_MILLIS = 10_000;
 
+    private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
     private static final RaftCommand TICK = new RaftCommand.Tick();
 
     private final StorageEngine engine;
@@ -264,9 +265,13 @@ public final class ExpiryScheduler implements AutoCloseable {
     public void close() {
         closed = true;
         wakeUp();
-        Uninterruptibles.joinUninterruptibly(thread);
+        Uninterruptibles.joinUninterruptibly(thread, STOP_TIMEOUT);
         scanner.shutdown();
-        Uninterruptibles.awaitTerminationUninterruptibly(scanner);
+        if (!Uninterruptibles.awaitTerminationUninterruptibly(scanner, STOP_TIMEOUT)) {
+            log.warn(
+                    "a scan of deadlines is still running after {}; continuing shutdown",
+                    STOP_TIMEOUT);
+        }
         meters.close();
     }
 }

@@ -29,7 +29,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests which consistency checks in a Raft log are executed. */
+/**
+ * Tests which consistency checks in a Raft log are executed, and what the region's clock follows.
+ */
 @Timeout(60)
 class RegionStateMachineTest {
     private static final RegionId REGION = new RegionId(7);
@@ -37,6 +39,8 @@ class RegionStateMachineTest {
     private static final Bytes VALUE = Bytes.wrap(new byte[256 * 1024]);
 
     private final ChecksumResults checks = new ChecksumResults();
+    private final RegionClock clock =
+            new RegionClock(new ElapsedClock(new TimeSource(() -> 0, () -> 0)));
 
     @TempDir Path dir;
     private StorageEngine engine;
@@ -57,12 +61,23 @@ class RegionStateMachineTest {
                 new EmptyDescriptorHolder(),
                 checks,
                 new ChecksumWorker(engine, failure -> {}),
-                new RegionClock(new ElapsedClock(TimeSource.SYSTEM)));
+                clock);
     }
 
     @AfterEach
     void close() {
         engine.close();
+    }
+
+    @Test
+    void resetsTheClockToTheStoredTimeAfterASnapshotInstall() {
+        run(new RaftCommand.Stamped(5_000, new RaftCommand.Tick()));
+        assertThat(clock.nowMillis()).isEqualTo(5_000);
+        clock.resetTo(60_000); // an estimate that is ahead of the snapshot's leader
+
+        machine.onSnapshotInstalled(new byte[0]);
+
+        assertThat(clock.nowMillis()).isEqualTo(5_000);
     }
 
     @Test

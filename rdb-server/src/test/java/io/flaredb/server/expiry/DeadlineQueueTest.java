@@ -30,8 +30,7 @@ class DeadlineQueueTest {
         queue.removeRange(KeyRange.startingWith(Bytes.utf8("range/")));
 
         assertThat(queue.pollDue(10, 100, 100)).isEmpty();
-        assertThat(queue.pollDue(11, 100, 100))
-                .containsExactly(new DeadlineQueue.Item(10, Bytes.utf8("z")));
+        assertThat(queue.pollDue(11, 100, 100)).containsExactly(Bytes.utf8("z"));
         assertThat(queue.nearestMillis()).isEqualTo(20);
     }
 
@@ -69,9 +68,9 @@ class DeadlineQueueTest {
                 Map.Entry<Bytes, Long> scanned = scan.remove();
                 queue.offer(scanned.getKey(), scanned.getValue());
             }
-            for (DeadlineQueue.Item due : queue.pollDue(now, 50, 1_000)) {
-                if (stored.getOrDefault(due.key(), NEVER) < now) {
-                    stored.remove(due.key());
+            for (Bytes due : queue.pollDue(now, 50, 1_000)) {
+                if (stored.getOrDefault(due, NEVER) < now) {
+                    stored.remove(due);
                 }
             }
             assertThat(queue.size() <= CAPACITY).as("seed %d", seed).isTrue();

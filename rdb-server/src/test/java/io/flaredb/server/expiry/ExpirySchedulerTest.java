@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
+import io.flaredb.server.region.DirectTransfers;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.file.Path;
@@ -96,6 +97,21 @@ class ExpirySchedulerTest {
         assertThat(queued()).isLessThan(1_000);
         store.advance(19_001);
         await(() -> store.node(1).engine().countVersioned(KeyRange.ALL, 1).count() == 0);
+    }
+
+    @Test
+    void retriesAnExpiryThatWasRejected() {
+        store.put(KEY, 10);
+        awaitQueued(1);
+        DirectTransfers.withProposalsPaused(
+                store.leader(),
+                () -> {
+                    store.advance(11);
+                    await(() ->
+                            store.meters.counter("flaredb.expiry.scans", "kind", "key").count()
+                                    > 1);
+                });
+        store.awaitExpired(KEY);
     }
 
     private void putAll(int count, String prefix, long ttlMillis) {

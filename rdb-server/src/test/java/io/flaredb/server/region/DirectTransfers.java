@@ -1,11 +1,22 @@
 package io.flaredb.server.region;
 
 import io.flaredb.raft.RaftFailure;
+import java.time.Duration;
 import java.util.concurrent.CompletionException;
 
 /** Transfers leadership without the coordinator, which first waits for an election timeout. */
 public final class DirectTransfers {
     private DirectTransfers() {}
+
+    /** Runs an action while the leader rejects proposals, as it does before a transfer. */
+    public static void withProposalsPaused(RegionPeer leader, Runnable action) {
+        leader.pauseProposals(Duration.ZERO);
+        try {
+            action.run();
+        } finally {
+            leader.resumeProposals();
+        }
+    }
 
     /** Waits for one attempt, and returns whether the target is the leader. */
     public static boolean tryTransfer(RegionPeer leader, RegionPeer target) {
