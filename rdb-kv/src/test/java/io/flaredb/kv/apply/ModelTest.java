@@ -7,7 +7,6 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
-import io.flaredb.storage.ColumnFamily;
 import io.flaredb.storage.CountPage;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
@@ -16,6 +15,7 @@ import io.flaredb.storage.cas.CasEntry;
 import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.rocks.RocksStore;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -129,7 +129,7 @@ class ModelTest {
     private void compact() throws RocksDBException {
         engine.close();
         List<ColumnFamilyDescriptor> families =
-                Stream.of(ColumnFamily.values())
+                RocksStore.storedFamilies(dir).stream()
                         .map(family -> new ColumnFamilyDescriptor(family.nameBytes()))
                         .toList();
         List<ColumnFamilyHandle> handles = new ArrayList<>();

@@ -9,6 +9,7 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.HexFormat;
@@ -20,6 +21,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 class RaftCommandCodecTest {
     private static final Bytes KEY = Bytes.utf8("key");
+    private static final Bytes LEASE = Bytes.utf8("0123456789abcdef");
     private static final Bytes LONGEST_KEY = Bytes.wrap(new byte[SizeLimits.MAX_KEY_BYTES]);
 
     static Stream<RaftCommand> entries() {
@@ -67,6 +69,22 @@ class RaftCommandCodecTest {
                                 new RaftCommand.ResolveWrite(
                                         new ClientRequestId(5, 0, 1, 0, 9), -1))),
                 new RaftCommand.ExpireSessions(1_700_000_000_000L),
+                new RaftCommand.Write(
+                        new Command.CasPut(KEY, KEY, new ExpiryChange.After(Long.MAX_VALUE))),
+                new RaftCommand.Write(new Command.CasIncrement(KEY, 1, ExpiryChange.CLEAR)),
+                new RaftCommand.Write(
+                        new Command.CompareAndSwap(KEY, 1, KEY, new ExpiryChange.Attach(LEASE))),
+                new RaftCommand.Write(
+                        new Command.CasBatch(
+                                List.of(
+                                        new CasStep.Put(KEY, KEY, ExpiryChange.KEEP),
+                                        new CasStep.Swap(
+                                                LEASE, 1, KEY, new ExpiryChange.After(1))))),
+                new RaftCommand.Write(new Command.RejectEndedLease(LEASE)),
+                new RaftCommand.Tick(),
+                new RaftCommand.Expire(List.of(KEY, LEASE)),
+                new RaftCommand.ExpireAttached(
+                        List.of(new RaftCommand.ExpireAttached.Attachment(KEY, LEASE))),
                 new RaftCommand.RaiseVersionBase(-2),
                 new RaftCommand.MarkWatched(),
                 new RaftCommand.Write(new Command.GrantLease(-1, 1_000, 5, 9, "zoë")),
@@ -120,6 +138,18 @@ class RaftCommandCodecTest {
                                 + "0000000000000005"
                                 + "0100036b6579"
                                 + "76");
+    }
+
+    @Test
+    void expiryEncodingIsStable() {
+        Command put = new Command.CasPut(KEY, Bytes.utf8("v"), new ExpiryChange.After(258));
+        Command swap = new Command.CasBatch(List.of(new CasStep.Swap(KEY, 2, Bytes.utf8("v"))));
+
+        assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(new RaftCommand.Write(put))))
+                .isEqualTo("16" + "020000000000000102" + "0f00036b657976");
+        assertThat(HexFormat.of().formatHex(RaftCommandCodec.encode(new RaftCommand.Write(swap))))
+                .as("a step that keeps the expiry has the encoding of cluster version 1")
+                .isEqualTo("0800000001" + "010000000000000002" + "00036b6579" + "0000000176");
     }
 
     @Test

@@ -5,6 +5,7 @@ import io.flaredb.raft.jraft.SnapshotLocation;
 import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.meta.ApplyState;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.io.IOException;
 import java.nio.file.DirectoryStream;
@@ -39,6 +40,10 @@ final class ReceivedSnapshot extends MetadataSnapshot.Reader {
 
     SnapshotLocation location() {
         return location;
+    }
+
+    ApplyState applyState() {
+        return snapshotFiles.applyState();
     }
 
     /**

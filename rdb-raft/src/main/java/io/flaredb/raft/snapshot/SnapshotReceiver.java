@@ -108,6 +108,8 @@ final class SnapshotReceiver extends SnapshotCopier
     }
 
     private void onHeader(RegionHeader received) throws IOException {
+        // Fail the transfer now if this release cannot store one of the variables.
+        var _ = RegionVariables.ofCodes(received.getVariablesMap());
         if (header != null) {
             throw new IOException("received a second snapshot header");
         }

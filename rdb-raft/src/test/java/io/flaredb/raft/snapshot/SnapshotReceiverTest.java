@@ -112,6 +112,33 @@ class SnapshotReceiverTest {
     }
 
     @Test
+    void receivesTheRegionVariables() throws Exception {
+        receiver.onNext(headerWithVariable(13));
+        sendAll();
+        receiver.join();
+
+        assertThat(Objects.requireNonNull(receiver.getReader()).applyState().regionTimeMillis())
+                .isEqualTo(42);
+    }
+
+    @Test
+    void failsTransferWithUnknownRegionVariable() throws Exception {
+        receiver.onNext(headerWithVariable(99));
+        sendAll();
+        receiver.join();
+
+        assertThat(receiver.isOk()).isFalse();
+        assertThat(receiver.getReader()).isNull();
+    }
+
+    private static FetchRegionResponse headerWithVariable(int code) {
+        return FetchRegionResponse.newBuilder()
+                .setHeader(
+                        RegionHeader.newBuilder().setAppliedIndex(APPLIED).putVariables(code, 42))
+                .build();
+    }
+
+    @Test
     void doesNotResumeForNewerSnapshot() {
         beginSending();
         receiver.cancel();

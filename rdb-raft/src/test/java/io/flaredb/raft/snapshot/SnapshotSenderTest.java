@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.proto.raft.FetchRegionRequest;
 import io.flaredb.proto.raft.FetchRegionResponse;
+import io.flaredb.proto.raft.RegionHeader;
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.Entry;
 import io.flaredb.raft.RaftOptions;
@@ -15,7 +16,9 @@ import io.flaredb.raft.testing.TestStore;
 import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.engine.StorageEngine;
+import io.flaredb.storage.meta.RegionVariable;
 import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import java.nio.file.Path;
@@ -23,6 +26,7 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
@@ -46,6 +50,7 @@ class SnapshotSenderTest {
     private static final class StatusObserver
             extends ServerCallStreamObserver<FetchRegionResponse> {
         private final CompletableFuture<Status> status = new CompletableFuture<>();
+        private final CompletableFuture<RegionHeader> header = new CompletableFuture<>();
         private final boolean ready;
 
         /** Creates an observer that simulates a stalled receiver if {@code ready} is false. */
@@ -54,7 +59,9 @@ class SnapshotSenderTest {
         }
 
         @Override
-        public void onNext(FetchRegionResponse part) {}
+        public void onNext(FetchRegionResponse part) {
+            header.complete(part.getHeader());
+        }
 
         @Override
         public void onError(Throwable cause) {
@@ -137,6 +144,27 @@ class SnapshotSenderTest {
         try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL)) {
             engine.replicas().log(TestCluster.REGION).saveSnapshot(meta.toByteArray());
         }
+    }
+
+    @Test
+    void headerCarriesTheRegionVariables() {
+        saveSnapshotMetadata();
+        ExportableReplica source = replica();
+        StatusObserver observer = new StatusObserver(true);
+        try (StorageEngine engine = StorageEngine.open(dir, TestStore.SMALL);
+                SnapshotSender snapshotSender =
+                        new SnapshotSender(
+                                OPTIONS, engine.replicas(), (region, self) -> source, fatal::add)) {
+            try (StorageBatch batch = engine.replicas().newBatch(TestCluster.REGION)) {
+                batch.raise(RegionVariable.REGION_TIME, 42);
+                batch.commit();
+            }
+            snapshotSender.send(REQUEST, observer);
+            await().atMost(TestCluster.DEADLINE).until(observer.status::isDone);
+        }
+
+        assertThat(observer.header.getNow(RegionHeader.getDefaultInstance()).getVariablesMap())
+                .isEqualTo(Map.of(13, 42L));
     }
 
     @Test

@@ -3,6 +3,7 @@ package io.flaredb.fuzz.format;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.fuzz.harness.FuzzHarness;
 import io.flaredb.fuzz.harness.FuzzTarget;
@@ -16,6 +17,7 @@ import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasStep;
+import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.engine.StorageEngine;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -45,6 +47,8 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         Bytes key = Bytes.utf8("key");
         Bytes value = Bytes.utf8("value");
         KeyRange range = new KeyRange(Bytes.utf8("a"), Bytes.utf8("z"));
+        Bytes lease = Bytes.wrap(new byte[ExpiryLimits.LEASE_ID_BYTES]);
+        ExpiryChange ttl = new ExpiryChange.After(9);
         ClientRequestId id = new ClientRequestId(1, 2, 3, 1);
         List<RaftCommand.ClientCommand> writes = new ArrayList<>();
         ClientRequestId owned = new ClientRequestId(1, 2, 3, 1, 4);
@@ -60,6 +64,14 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
                         new Command.CasIncrement(Bytes.utf8("counter"), 1),
                         new Command.CompareAndSwap(key, 1, value),
                         new Command.CompareAndDelete(key, 2),
+                        new Command.CasPut(key, value, ttl),
+                        new Command.CasIncrement(value, 1, ExpiryChange.CLEAR),
+                        new Command.CompareAndSwap(key, 0, value, new ExpiryChange.Attach(lease)),
+                        new Command.CasBatch(
+                                List.of(
+                                        new CasStep.Put(key, value, ttl),
+                                        new CasStep.Swap(value, 0, value, ttl))),
+                        new Command.RejectEndedLease(lease),
                         new Command.CasBatch(
                                 List.of(
                                         new CasStep.Swap(key, 0, value),
@@ -79,6 +91,11 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
         commands.add(new RaftCommand.MarkWatched());
         commands.add(new RaftCommand.RenewVersions(List.of(key, value)));
         commands.add(new RaftCommand.ExpireAllSessions(8));
+        commands.add(new RaftCommand.Stamped(10, new RaftCommand.Tick()));
+        commands.add(new RaftCommand.Stamped(11, new RaftCommand.Expire(List.of(key, value))));
+        commands.add(
+                new RaftCommand.ExpireAttached(
+                        List.of(new RaftCommand.ExpireAttached.Attachment(key, lease))));
         return commands.stream().map(RaftCommandCodec::encode).toList();
     }
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
@@ -14,6 +15,7 @@ import io.flaredb.storage.RaftLogEngine;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.cas.CasRecord;
 import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.meta.ProcessRole;
 import io.flaredb.storage.meta.StateKey;
 import io.flaredb.storage.meta.StateValue;
@@ -27,8 +29,9 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Fuzzes a store's small records: state keys, the format version, the identity, the Raft log
- * engine, apply state, region descriptors, CAS records and the hard state. Every decoder receives
- * every input, and either reports corruption or returns a value that encodes to the same bytes.
+ * engine, apply state, region descriptors, CAS records, expiry index entries and the hard state.
+ * Every decoder receives every input, and either reports corruption or returns a value that encodes
+ * to the same bytes.
  */
 public final class StoreRecordsTarget implements FuzzTarget {
     private static final Bytes KEY = Bytes.utf8("key");
@@ -42,6 +45,14 @@ public final class StoreRecordsTarget implements FuzzTarget {
                 StateValue.ofIdentity(new StoreIdentity(ProcessRole.STORE, new UUID(1, 2), 3, 4)),
                 StateValue.ofRaftLogEngine(RaftLogEngine.SEGMENTS),
                 CasRecord.encode(new CasValue(1, KEY)),
+                CasRecord.encode(new CasValue(1, KEY, new KeyExpiry.Deadline(2))),
+                CasRecord.encode(
+                        new CasValue(
+                                1,
+                                KEY,
+                                new KeyExpiry.Attached(
+                                        Bytes.wrap(new byte[ExpiryLimits.LEASE_ID_BYTES])))),
+                CasRecord.encodeIndexEntry(new KeyExpiry.Deadline(2)),
                 new HardState(2, "1-1:0").encode(),
                 Region.newBuilder()
                         .setId(1)
@@ -60,6 +71,10 @@ public final class StoreRecordsTarget implements FuzzTarget {
         roundTrip(input, StateValue::toIdentity, StateValue::ofIdentity);
         roundTrip(input, StateValue::toRaftLogEngine, StateValue::ofRaftLogEngine);
         roundTrip(input, stored -> CasRecord.decode(KEY, stored), CasRecord::encode);
+        roundTrip(
+                input,
+                stored -> CasRecord.decodeIndexEntry(KEY, stored).expiry(),
+                CasRecord::encodeIndexEntry);
         roundTripValue(
                 input, stored -> HardState.decode(ByteBuffer.wrap(stored)), HardState::encode);
         roundTripValue(

@@ -1,0 +1,237 @@
+package io.flaredb.storage.engine;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.EngineFixture;
+import io.flaredb.storage.RawEntry;
+import io.flaredb.storage.RawStore;
+import io.flaredb.storage.cas.CasRecord;
+import io.flaredb.storage.cas.CasValue;
+import io.flaredb.storage.cas.ExpiryChange;
+import io.flaredb.storage.cas.ExpiryEntry;
+import io.flaredb.storage.cas.KeyExpiry;
+import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.storage.meta.RegionVariable;
+import io.flaredb.storage.meta.StateKey;
+import io.flaredb.storage.meta.StateValue;
+import io.flaredb.storage.rocks.RocksStore;
+import io.flaredb.storage.snapshot.Canonicalizer;
+import io.flaredb.storage.snapshot.SnapshotFiles;
+import java.nio.file.Path;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Objects;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/**
+ * Tests the stored form of expiries, leases and region variables, and that a store which does not
+ * use them stays compatible with the previous release.
+ */
+final class ExpiryFormatTest extends EngineFixture {
+    private static final Bytes KEY = Bytes.utf8("k");
+    private static final Bytes VALUE = Bytes.utf8("v");
+    private static final Bytes LEASE = Bytes.utf8("0123456789abcdef");
+
+    @TempDir Path otherDir;
+
+    /** The kinds of state that need the new format. */
+    enum NewState {
+        TTL,
+        ATTACHMENT,
+        LEASE_RECORD,
+        REGION_TIME,
+        LEASE_SEQUENCE,
+        WATCHED;
+
+        void writeTo(StorageBatch batch) {
+            switch (this) {
+                case TTL -> batch.putVersioned(KEY, VALUE, new ExpiryChange.After(5));
+                case ATTACHMENT -> batch.putVersioned(KEY, VALUE, new ExpiryChange.Attach(LEASE));
+                case LEASE_RECORD -> batch.putLease(LEASE, VALUE);
+                case REGION_TIME, LEASE_SEQUENCE, WATCHED ->
+                        batch.raise(RegionVariable.valueOf(name()), 1);
+            }
+        }
+    }
+
+    @Test
+    void keepsThePreviousFormatWhileExpiryIsUnused() {
+        write(batch -> batch.putVersioned(KEY, VALUE, ExpiryChange.CLEAR));
+        write(batch -> batch.deleteRangeVersioned(KeyRange.ALL));
+        assertThat(engine.scanExpiries(KeyRange.ALL, 1, 1).entries()).isEmpty();
+        assertThat(engine.scanLeases(KeyRange.ALL, 1, 1).entries()).isEmpty();
+        assertThat(engine.getLease(LEASE)).isNull();
+        try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
+            assertThat(installInto(other).hasExpiryOrWatchState()).isFalse();
+        }
+        engine.replicas().destroy(REGION, KeyRange.ALL);
+        engine.close();
+
+        for (Path each : List.of(dir, otherDir)) {
+            assertThat(format(each)).isEqualTo(8);
+            assertThat(RocksStore.storedFamilies(each))
+                    .extracting(ColumnFamily::familyName)
+                    .containsExactly("default", "cas", "raft_state", "requests");
+        }
+    }
+
+    /** The expected value was computed by the release that supports only cluster version 2. */
+    @Test
+    void checksumWithoutExpiryEqualsThatOfThePreviousRelease() {
+        swap("k", 0, "v");
+        assertThat(checksum(engine)).isEqualTo(-407098041892338389L);
+
+        engine.upgradeForExpiry(); // another region on this store may have used a TTL
+        assertThat(checksum(engine)).isEqualTo(-407098041892338389L);
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void firstUseUpgradesTheDirectoryAndEveryReceiverOfItsSnapshot(NewState state) {
+        try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
+            write(state::writeTo);
+            ApplyState written = engine.applyState(REGION);
+            reopen();
+            assertThat(checksum(engine)).isNotEqualTo(checksum(other));
+
+            installInto(other);
+
+            assertThat(checksum(other)).isEqualTo(checksum(engine));
+            assertThat(other.applyState(REGION)).isEqualTo(written);
+            assertThat(other.getVersioned(KEY)).isEqualTo(engine.getVersioned(KEY));
+            assertThat(other.getLease(LEASE)).isEqualTo(engine.getLease(LEASE));
+        }
+        engine.close();
+        assertThat(format(dir)).isEqualTo(10);
+        assertThat(format(otherDir)).isEqualTo(10);
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void snapshotReplacesStateThatItDoesNotHave(NewState state) {
+        try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
+            write(other, state::writeTo);
+
+            installInto(other);
+
+            assertThat(checksum(other)).isEqualTo(checksum(engine));
+        }
+    }
+
+    @Test
+    void completesUpgradeInterruptedBetweenColumnFamilies() {
+        engine.close();
+        RawStore.addFamily(dir, "expiry");
+        reopen();
+
+        write(NewState.LEASE_RECORD::writeTo);
+
+        assertThat(engine.getLease(LEASE)).isEqualTo(VALUE);
+    }
+
+    @Test
+    void detectsLossOfAColumnFamilyAfterTheUpgrade() {
+        write(NewState.TTL::writeTo);
+        engine.close();
+        RawStore.dropFamily(dir, ColumnFamily.EXPIRY);
+
+        assertThatThrownBy(this::reopen)
+                .isInstanceOf(DataCorruptionException.class)
+                .hasMessageEndingWith("has lost the column family expiry");
+    }
+
+    @Test
+    void scansCountsAndRangeDeletesIgnoreLeases() {
+        write(NewState.LEASE_RECORD::writeTo);
+        assertThat(engine.scanVersioned(KeyRange.ALL, 1, 1).entries()).isEmpty();
+        assertThat(engine.countVersioned(KeyRange.ALL, 1).count()).isZero();
+
+        write(batch -> {
+            batch.deleteRange(KeyRange.ALL);
+            batch.deleteRangeVersioned(KeyRange.ALL);
+        });
+
+        assertThat(engine.scanLeases(KeyRange.ALL, 1, 1).entries())
+                .containsExactly(new RawEntry(LEASE, VALUE));
+    }
+
+    @Test
+    void largeRangeDeleteClearsTheIndex() {
+        write(batch -> {
+            for (int i = 0; i < 2_000; i++) {
+                batch.putVersioned(Bytes.utf8("a" + i), VALUE, new ExpiryChange.After(5));
+            }
+            NewState.TTL.writeTo(batch);
+        });
+
+        write(batch -> batch.deleteRangeVersioned(KeyRange.startingWith(Bytes.utf8("a"))));
+
+        assertThat(engine.scanExpiries(KeyRange.ALL, 10, 1_000).entries())
+                .containsExactly(new ExpiryEntry(KEY, new KeyExpiry.Deadline(5)));
+    }
+
+    @Test
+    void recordEncodingIsStable() {
+        assertThat(hex(new CasValue(2, VALUE))).isEqualTo("0000000000000002" + "76");
+        assertThat(hex(new CasValue(2, VALUE, new KeyExpiry.Deadline(258))))
+                .isEqualTo("0000000000000000" + "0000000000000002" + "010000000000000102" + "76");
+        assertThat(hex(new CasValue(2, VALUE, new KeyExpiry.Attached(Bytes.wrap(new byte[16])))))
+                .isEqualTo("0000000000000000" + "0000000000000002" + "02" + "00".repeat(16) + "76");
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "",
+                "00",
+                "030000000000000001",
+                "0100",
+                "01ffffffffffffffff",
+                "020000000000000001"
+            })
+    void reportsInvalidExpiryAsCorruption(String expiry) {
+        byte[] stored = HexFormat.of().parseHex("0000000000000000" + "0000000000000002" + expiry);
+
+        assertThatThrownBy(() -> CasRecord.decode(KEY, stored))
+                .isInstanceOf(DataCorruptionException.class)
+                .hasMessageEndingWith("has no valid expiry");
+    }
+
+    private static String hex(CasValue value) {
+        return HexFormat.of().formatHex(CasRecord.encode(value));
+    }
+
+    private static int format(Path closed) {
+        byte[] stored =
+                RawStore.get(closed, ColumnFamily.RAFT_STATE, Bytes.wrap(StateKey.FORMAT.encode()));
+        return StateValue.toU32(StateKey.FORMAT, Objects.requireNonNull(stored));
+    }
+
+    private static long checksum(StorageEngine of) {
+        return of.replicas()
+                .checksum(REGION, KeyRange.ALL, Canonicalizer.AS_STORED, () -> false, Runnable::run)
+                .join()
+                .checksum();
+    }
+
+    private SnapshotFiles installInto(StorageEngine target) {
+        SnapshotFiles files =
+                engine.replicas()
+                        .export(
+                                REGION,
+                                KeyRange.ALL,
+                                engine.replicas().staging("out"),
+                                () -> false);
+        target.replicas().install(REGION, KeyRange.ALL, files, 0, new byte[] {1}, () -> {});
+        return files;
+    }
+}
