@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasResult;
+import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.InvalidRequestException;
@@ -202,7 +203,9 @@ final class UnsafeRecoveryTest {
     @Test
     void recoveryReusesNoVersionAndBansTheLostStores() {
         startCluster(3);
-        db.cas().put(KEY, Bytes.utf8("kept"));
+        Duration ttl = Duration.ofHours(1);
+        long beforeTtlNanos = System.nanoTime();
+        db.cas().put(KEY, Bytes.utf8("kept"), Expiry.after(ttl));
         await().atMost(DEADLINE).ignoreExceptions().until(() -> sendIncrement().hasIncremented());
         awaitOnAllStores(COUNTER);
         assertThatThrownBy(() -> db.cluster().recoverRegions(Set.of(2L, 3L), false))
@@ -225,6 +228,9 @@ final class UnsafeRecoveryTest {
 
         assertThat(db.cas().get(KEY).orElseThrow().value()).isEqualTo(Bytes.utf8("kept"));
         assertThat(db.cas().put(KEY, Bytes.utf8("new"))).isGreaterThan(lostVersion);
+        assertThat(db.cas().get(KEY).orElseThrow().ttl().orElseThrow())
+                .as("the recovery neither shortens nor removes a TTL")
+                .isBetween(ttl.minusNanos(System.nanoTime() - beforeTtlNanos).minusMillis(1), ttl);
         assertThat(db.cas().put(KEY, lostVersion, Bytes.EMPTY))
                 .isNotInstanceOf(CasResult.Swapped.class);
         assertThat(sendIncrement().getRegionError().hasSessionExpired()).isTrue();

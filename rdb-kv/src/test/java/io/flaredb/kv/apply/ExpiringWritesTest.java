@@ -3,12 +3,14 @@ package io.flaredb.kv.apply;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
+import io.flaredb.storage.cas.CasHeader;
 import io.flaredb.storage.cas.CasStep;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.KeyExpiry;
@@ -18,7 +20,11 @@ import org.junit.jupiter.api.Test;
 /** Tests how TTLs and attachments interact with deduplication, versions and a full disk. */
 final class ExpiringWritesTest extends StateMachineFixture {
     private static final Bytes KEY = Bytes.utf8("k");
+    private static final KeyRange RANGE = new KeyRange(KEY, Bytes.EMPTY);
+
+    /** A lease of another region, which the state machine does not check. */
     private static final Bytes LEASE = Bytes.utf8("0123456789abcdef");
+
     private static final Command PUT_WITH_TTL =
             new Command.CasPut(KEY, KEY, new ExpiryChange.After(10));
     private static final Command ATTACH =
@@ -34,8 +40,8 @@ final class ExpiringWritesTest extends StateMachineFixture {
         at(111, EXPIRE);
         assertThat(engine.getVersioned(KEY)).isNull();
 
-        assertThat(swap("k", 0, "again")).isEqualTo(new CommandResult.Swapped(2));
-        assertThat(engine.getHeader(KEY).expiry()).isNull();
+        at(111, write(2, new Command.CompareAndSwap(KEY, 0, KEY)));
+        assertThat(engine.getHeader(KEY)).isEqualTo(new CasHeader(2, null));
     }
 
     @Test
@@ -83,7 +89,9 @@ final class ExpiringWritesTest extends StateMachineFixture {
                 new KvStateMachine.CommittedEntry(
                         engine.appliedIndex(REGION) + 1,
                         new RaftCommand.Stamped(regionTimeMillis, command));
-        return machine(engine).apply(List.of(entry), new RecordingAdmin()).getFirst();
+        return new KvStateMachine(engine.replicas(), REGION, RANGE, null)
+                .apply(List.of(entry), new RecordingAdmin())
+                .getFirst();
     }
 
     private static RaftCommand write(long sequence, Command command) {

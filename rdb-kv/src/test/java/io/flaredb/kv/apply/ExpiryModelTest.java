@@ -43,6 +43,9 @@ final class ExpiryModelTest extends StateMachineFixture {
     private static final int ROUNDS = 400;
     private static final List<Bytes> KEYS =
             Stream.of("a", "b", "c", "d", "e").map(Bytes::utf8).toList();
+    private static final KeyRange RANGE = new KeyRange(KEYS.getFirst(), Bytes.EMPTY);
+
+    /** Leases of another region, which the state machine does not check. */
     private static final List<Bytes> LEASES =
             List.of(Bytes.utf8("1".repeat(16)), Bytes.utf8("2".repeat(16)));
 
@@ -68,12 +71,14 @@ final class ExpiryModelTest extends StateMachineFixture {
                 new KvStateMachine(
                         engine.replicas(),
                         REGION,
-                        KeyRange.ALL,
-                        changes ->
+                        RANGE,
+                        (_, changes) ->
                                 changes.stream()
                                         .filter(KvChange.Expire.class::isInstance)
                                         .forEach(observedEvents::add));
         leader.addExpiryObserver(new IndexMirror());
+        log.add(new KvStateMachine.CommittedEntry(1, new RaftCommand.MarkWatched()));
+        leader.apply(log, new RecordingAdmin());
         try (Follower follower = new Follower(followerDirs)) {
             for (int round = 1; round <= ROUNDS; round++) {
                 int first = log.size();
@@ -224,7 +229,7 @@ final class ExpiryModelTest extends StateMachineFixture {
     }
 
     private void expire(Bytes key) {
-        expectedEvents.add(new KvChange.Expire(REGION, log.size(), key, model.version(key)));
+        expectedEvents.add(new KvChange.Expire(log.size(), key, model.version(key)));
         applyToModel(new Command.CompareAndDelete(key, model.version(key)));
     }
 
@@ -313,7 +318,7 @@ final class ExpiryModelTest extends StateMachineFixture {
         }
 
         void catchUp() {
-            KvStateMachine machine = newMachine(store);
+            KvStateMachine machine = new KvStateMachine(store.replicas(), REGION, RANGE, null);
             for (var entry : log.subList((int) store.appliedIndex(REGION), log.size())) {
                 machine.apply(List.of(entry), new RecordingAdmin());
                 if (random.nextInt(300) == 0) {
