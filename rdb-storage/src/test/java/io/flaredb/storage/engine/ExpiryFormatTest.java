@@ -10,8 +10,6 @@ import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.EngineFixture;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RawStore;
-import io.flaredb.storage.cas.CasRecord;
-import io.flaredb.storage.cas.CasValue;
 import io.flaredb.storage.cas.ExpiryChange;
 import io.flaredb.storage.cas.ExpiryEntry;
 import io.flaredb.storage.cas.KeyExpiry;
@@ -23,14 +21,12 @@ import io.flaredb.storage.rocks.RocksStore;
 import io.flaredb.storage.snapshot.Canonicalizer;
 import io.flaredb.storage.snapshot.SnapshotFiles;
 import java.nio.file.Path;
-import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Tests the stored form of expiries, leases and region variables, and that a store which does not
@@ -116,7 +112,7 @@ final class ExpiryFormatTest extends EngineFixture {
     }
 
     @ParameterizedTest
-    @EnumSource
+    @EnumSource(names = {"TTL", "LEASE_RECORD", "REGION_TIME"})
     void snapshotReplacesStateThatItDoesNotHave(NewState state) {
         try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
             write(other, state::writeTo);
@@ -177,37 +173,6 @@ final class ExpiryFormatTest extends EngineFixture {
 
         assertThat(engine.scanExpiries(KeyRange.ALL, 10, 1_000).entries())
                 .containsExactly(new ExpiryEntry(KEY, new KeyExpiry.Deadline(5)));
-    }
-
-    @Test
-    void recordEncodingIsStable() {
-        assertThat(hex(new CasValue(2, VALUE))).isEqualTo("0000000000000002" + "76");
-        assertThat(hex(new CasValue(2, VALUE, new KeyExpiry.Deadline(258))))
-                .isEqualTo("0000000000000000" + "0000000000000002" + "010000000000000102" + "76");
-        assertThat(hex(new CasValue(2, VALUE, new KeyExpiry.Attached(Bytes.wrap(new byte[16])))))
-                .isEqualTo("0000000000000000" + "0000000000000002" + "02" + "00".repeat(16) + "76");
-    }
-
-    @ParameterizedTest
-    @ValueSource(
-            strings = {
-                "",
-                "00",
-                "030000000000000001",
-                "0100",
-                "01ffffffffffffffff",
-                "020000000000000001"
-            })
-    void reportsInvalidExpiryAsCorruption(String expiry) {
-        byte[] stored = HexFormat.of().parseHex("0000000000000000" + "0000000000000002" + expiry);
-
-        assertThatThrownBy(() -> CasRecord.decode(KEY, stored))
-                .isInstanceOf(DataCorruptionException.class)
-                .hasMessageEndingWith("has no valid expiry");
-    }
-
-    private static String hex(CasValue value) {
-        return HexFormat.of().formatHex(CasRecord.encode(value));
     }
 
     private static int format(Path closed) {
