@@ -20,6 +20,14 @@ public final class ProblemLog {
         REUSED_VERSION,
         /** A timestamp was repeated or did not increase. */
         REPEATED_TIMESTAMP,
+        /** A watcher's events differ from the acknowledged history. */
+        WATCH_MISMATCH,
+        /** A key or a lease ended before its time to live was over. */
+        EARLY_EXPIRY,
+        /** A key outlived its time to live or its lease. */
+        NOT_EXPIRED,
+        /** A fencing token did not increase, or a former holder of a lock was not fenced. */
+        FENCING,
         /** The replicas of a region have different checksums. */
         REPLICAS_DIFFER,
         /** A response or error that no injected fault explains. */
