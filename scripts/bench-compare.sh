@@ -13,7 +13,8 @@
 #   --settle N         unmeasured seconds before each scenario (2)
 #   --in-flight LIST   concurrency levels (1,64,256)
 #   --nodes N          servers per system (1)
-#   --workloads LIST   workloads to run, in order (get,put,cas)
+#   --workloads LIST   workloads to run, in order (get,put,cas); FlareDB and etcd also support
+#                      watch-latency (1,000 writes per second), watch-fanout (1,000 watchers) and lock
 #   --systems LIST     any of flaredb, etcd, zookeeper, redis, redis-merged, rheakv and bare-raft;
 #                      even rounds reverse the order (all)
 #   --regions LIST     also measure FlareDB with these region counts, for example 4,16,64

@@ -56,6 +56,18 @@ final class BenchConverters {
         }
     }
 
+    static final class Watchers extends Converters.Count {
+        Watchers() {
+            super(100_000);
+        }
+    }
+
+    static final class Leases extends Converters.Count {
+        Leases() {
+            super(1_000_000);
+        }
+    }
+
     static final class ValueSize extends Converters.Count {
         ValueSize() {
             super(SizeLimits.MAX_VALUE_BYTES);

@@ -56,7 +56,7 @@ final class BenchRunCommand extends ClientCommand {
             completionCandidates = BenchConverters.Workloads.class,
             description =
                     "Comma-separated workloads: put, get, get-stale, cas, cas-contended, scan,"
-                            + " mixed or tso. Default: put,get,cas.")
+                            + " mixed, tso, watch-latency, watch-fanout or lock. Default: put,get,cas.")
     private List<Workload> workloads = new ArrayList<>();
 
     @Mixin private BenchLoadOptions load;
@@ -97,6 +97,16 @@ final class BenchRunCommand extends ClientCommand {
             converter = BenchConverters.ContendedKeys.class,
             description = "Number of keys for cas-contended, up to 999999. Default: 16.")
     private int contendedKeys;
+
+    @Option(
+            names = "--watchers",
+            paramLabel = "N",
+            defaultValue = "" + DataSet.DEFAULT_WATCHERS,
+            converter = BenchConverters.Watchers.class,
+            description =
+                    "Number of watchers for watch-fanout, up to 100000. Each operation delivers one"
+                            + " event to every watcher. Default: 1000.")
+    private int watchers;
 
     @Option(
             names = "--runs",
@@ -152,7 +162,7 @@ final class BenchRunCommand extends ClientCommand {
                             .formatted(maxInFlight, keyCount));
         }
         db.raw().get(Bytes.utf8("bench-0000000000")); // fail fast if the cluster is down
-        DataSet set = new DataSet(keyCount, contendedKeys, load.valueBytes(), SEED);
+        DataSet set = new DataSet(keyCount, contendedKeys, load.valueBytes(), SEED, watchers);
         List<Target> targets = new ArrayList<>(List.of(new FlareDbTarget(db)));
         try {
             while (targets.size() < clients) {

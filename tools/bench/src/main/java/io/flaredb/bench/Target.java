@@ -1,5 +1,6 @@
 package io.flaredb.bench;
 
+import java.util.function.Consumer;
 import io.flaredb.bytes.Bytes;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -83,6 +84,41 @@ public interface Target extends AutoCloseable {
     /** Allocates one timestamp. */
     default CompletableFuture<Long> timestamp() {
         return unsupported();
+    }
+
+    /** Writes a key that can be watched, unconditionally. */
+    default CompletableFuture<?> putWatched(Bytes key, Bytes value) {
+        return unsupported();
+    }
+
+    /**
+     * Watches a prefix, and blocks until the watch is established.
+     *
+     * @param listener receives the key of each later {@link #putWatched}; it does not block
+     */
+    default Watcher watch(Bytes prefix, Consumer<Bytes> listener) {
+        throw new IllegalStateException(name() + " does not support watches");
+    }
+
+    /** Creates a contender for a lock, with its own lease. May block. */
+    default Contender contender(Bytes lock) {
+        throw new IllegalStateException(name() + " does not support locks");
+    }
+
+    /** An established watch. */
+    interface Watcher extends AutoCloseable {
+        @Override
+        void close();
+    }
+
+    /** One user of a lock. */
+    interface Contender extends AutoCloseable {
+        /** Waits for the lock and releases it immediately. */
+        CompletableFuture<?> lockAndUnlock();
+
+        /** Ends the contender's lease. May block. */
+        @Override
+        void close();
     }
 
     private <T> CompletableFuture<T> unsupported() {

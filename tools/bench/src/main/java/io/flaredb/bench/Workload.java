@@ -20,5 +20,11 @@ public enum Workload {
     /** 50% {@link #GET}, 45% {@link #PUT} and 5% {@link #CAS}. */
     MIXED,
     /** Allocates one timestamp. */
-    TSO
+    TSO,
+    /** Writes a CAS key and waits until one watcher has received the event. */
+    WATCH_LATENCY,
+    /** Writes a CAS key and waits until {@link DataSet#watchers} watchers have received the event. */
+    WATCH_FANOUT,
+    /** Acquires and releases one lock. Each operation in flight is a separate contender. */
+    LOCK
 }

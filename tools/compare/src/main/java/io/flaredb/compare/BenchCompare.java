@@ -1,5 +1,6 @@
 package io.flaredb.compare;
 
+import io.flaredb.compare.load.Scenario;
 import io.flaredb.bench.DataSet;
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
@@ -90,7 +91,8 @@ final class BenchCompare implements Callable<Integer> {
             names = "--workloads",
             split = ",",
             defaultValue = "get,put,cas",
-            description = "Workloads to run, in order: get, put or cas. Default: get,put,cas.")
+            description = "Workloads to run, in order: get, put, cas, watch-latency, watch-fanout"
+ + " or lock. Default: get,put,cas.")
     private List<Workload> workloads = new ArrayList<>();
 
     @Option(
@@ -156,7 +158,7 @@ final class BenchCompare implements Callable<Integer> {
      */
     static int execute(String... arguments) {
         return new CommandLine(new BenchCompare())
-                .setCaseInsensitiveEnumValuesAllowed(true)
+                .registerConverter(Workload.class, Scenario::parseWorkload)
                 .setParameterExceptionHandler((usageError, given) -> {
                     System.err.println(
                             "bench-compare: " + usageError.getMessage() + "; see --help");

@@ -66,16 +66,19 @@ public final class LoadRunner {
         progress.preparing(workload);
         preloader.prepare(workload, progress);
         Measurement measurement = new Measurement(clients.size());
-        LoadLoop loop = loop(options, measurement);
-        loop.start();
-        try {
-            return run(options, loop, measurement, progress);
-        } finally {
-            loop.end();
+        try (CoordinationLoad coordination = new CoordinationLoad()) {
+            coordination.open(clients, options, set.watchers());
+            LoadLoop loop = loop(options, coordination, measurement);
+            loop.start();
+            try {
+                return run(options, loop, measurement, progress);
+            } finally {
+                loop.end();
+            }
         }
     }
 
-    private LoadLoop loop(LoadOptions options, Measurement measurement) {
+    private LoadLoop loop(LoadOptions options, CoordinationLoad coordination, Measurement measurement) {
         SplittableRandom seeds = new SplittableRandom(set.seed());
         List<Slot> slots = new ArrayList<>();
         for (int i = 0; i < options.inFlight(); i++) {
@@ -83,6 +86,7 @@ public final class LoadRunner {
                     new Slot(
                             clients,
                             space,
+ coordination,
                             options.workload(),
                             i,
                             options.inFlight(),

@@ -45,7 +45,7 @@ final class Preloader {
                 loadRawKeys(written);
                 loadVersions(written);
             }
-            case CAS_CONTENDED, TSO -> {}
+            case CAS_CONTENDED, TSO, WATCH_LATENCY, WATCH_FANOUT, LOCK -> {}
         }
     }
 

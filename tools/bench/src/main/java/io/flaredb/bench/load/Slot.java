@@ -24,6 +24,7 @@ final class Slot {
     private final int client;
     private final Target target;
     private final KeySpace space;
+    private final CoordinationLoad coordination;
     private final Workload workload;
     private final int number;
     private final int slots;
@@ -40,6 +41,7 @@ final class Slot {
     Slot(
             List<? extends Target> clients,
             KeySpace space,
+            CoordinationLoad coordination,
             Workload workload,
             int number,
             int slots,
@@ -47,6 +49,7 @@ final class Slot {
         this.client = number % clients.size();
         this.target = clients.get(client);
         this.space = space;
+        this.coordination = coordination;
         this.workload = workload;
         this.number = number;
         this.slots = slots;
@@ -78,6 +81,9 @@ final class Slot {
             case SCAN -> scan();
             case MIXED -> mixed();
             case TSO -> target.timestamp().thenApply(timestamp -> OperationResult.DONE);
+            case WATCH_LATENCY, WATCH_FANOUT ->
+                    coordination.writeAndAwaitEvents(target, number, space.value(random));
+            case LOCK -> coordination.lockAndUnlock(number);
         };
     }
 

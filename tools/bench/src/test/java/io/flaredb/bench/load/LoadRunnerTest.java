@@ -26,7 +26,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 @Timeout(120)
 class LoadRunnerTest {
-    private static final DataSet SET = new DataSet(100, 4, 16, 1);
+    private static final DataSet SET = new DataSet(100, 4, 16, 1, 3);
     private static final WarmUp SHORT = new WarmUp(Duration.ofMillis(50), Duration.ofMillis(100));
 
     @TempDir Path dataDir;

@@ -1,5 +1,14 @@
 package io.flaredb.compare.driver;
 
+import java.util.function.Consumer;
+import io.flaredb.compare.etcd.proto.LeaseGrpc;
+import io.flaredb.compare.etcd.proto.LockGrpc;
+import io.flaredb.compare.etcd.proto.LockRequest;
+import io.flaredb.compare.etcd.proto.LockResponse;
+import io.flaredb.compare.etcd.proto.UnlockRequest;
+import io.flaredb.compare.etcd.proto.UnlockResponse;
+import io.flaredb.compare.etcd.proto.LeaseGrantRequest;
+import io.flaredb.compare.etcd.proto.LeaseRevokeRequest;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
@@ -27,8 +36,12 @@ import org.jspecify.annotations.Nullable;
  * Reads are linearizable, and a compare-and-swap is a transaction on {@code mod_revision}.
  */
 final class EtcdTarget extends ComparedTarget {
+    /** Longer than any scenario, so that the leases of lock contenders need no renewal. */
+    private static final long LEASE_TTL_SECONDS = 7 * 24 * 60 * 60;
+
     private final ManagedChannel channel;
     private final KVStub kv;
+    private @Nullable EtcdWatchStream watches; // opened by the first watch
 
     /** Connects to the leader at {@code address}. */
     EtcdTarget(String address) {
@@ -89,6 +102,57 @@ final class EtcdTarget extends ComparedTarget {
                 done.getSucceeded()
                         ? OptionalLong.of(done.getHeader().getRevision())
                         : OptionalLong.empty());
+    }
+
+    @Override
+    public CompletableFuture<?> putWatched(Bytes key, Bytes value) {
+        FutureObserver<PutResponse> observer = new FutureObserver<>();
+        kv.put(put(key.unsafeArray(), value), observer);
+        return observer.future;
+    }
+
+    @Override
+    public Watcher watch(Bytes prefix, Consumer<Bytes> listener) {
+        if (watches == null) {
+            watches = new EtcdWatchStream(channel);
+        }
+        return watches.watch(prefix, listener);
+    }
+
+    @Override
+    public Contender contender(Bytes lock) {
+        return new LockServiceContender(lock);
+    }
+
+    /** Uses etcd's lock service, in which the server waits on behalf of the client. */
+    private final class LockServiceContender implements Contender {
+        private final LeaseGrpc.LeaseBlockingStub leases = LeaseGrpc.newBlockingStub(channel);
+        private final LockGrpc.LockStub locks = LockGrpc.newStub(channel);
+        private final LockRequest request;
+
+        LockServiceContender(Bytes name) {
+            LeaseGrantRequest grant = LeaseGrantRequest.newBuilder().setTtl(LEASE_TTL_SECONDS).build();
+            long lease = leases.leaseGrant(grant).getId();
+            request = LockRequest.newBuilder().setName(bytes(name)).setLease(lease).build();
+        }
+
+        @Override
+        public CompletableFuture<?> lockAndUnlock() {
+            FutureObserver<LockResponse> locked = new FutureObserver<>();
+            locks.lock(request, locked);
+            return locked.future.thenCompose(this::unlock);
+        }
+
+        private CompletableFuture<UnlockResponse> unlock(LockResponse held) {
+            FutureObserver<UnlockResponse> unlocked = new FutureObserver<>();
+            locks.unlock(UnlockRequest.newBuilder().setKey(held.getKey()).build(), unlocked);
+            return unlocked.future;
+        }
+
+        @Override
+        public void close() {
+            var _ = leases.leaseRevoke(LeaseRevokeRequest.newBuilder().setId(request.getLease()).build());
+        }
     }
 
     private static ByteString bytes(byte[] array) {

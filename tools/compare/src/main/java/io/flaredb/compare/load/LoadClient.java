@@ -161,7 +161,7 @@ public final class LoadClient {
         return new LoadOptions(
                 scenario.workload(),
                 scenario.inFlight(),
-                0,
+                scenario.perSecond(),
                 new WarmUp(settling, settling),
                 duration);
     }

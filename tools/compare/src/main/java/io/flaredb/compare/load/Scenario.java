@@ -9,6 +9,8 @@ import java.util.Locale;
  * @param inFlight the number of concurrent operations
  */
 public record Scenario(Workload workload, int inFlight) implements Comparable<Scenario> {
+    private static final int WATCH_LATENCY_RATE = 1_000;
+
     public Scenario {
         if (inFlight < 1) {
             throw new IllegalArgumentException(
@@ -24,8 +26,23 @@ public record Scenario(Workload workload, int inFlight) implements Comparable<Sc
                     "scenario must have the form workload:in-flight, but is " + text);
         }
         return new Scenario(
-                Workload.valueOf(text.substring(0, colon).toUpperCase(Locale.ROOT)),
+                parseWorkload(text.substring(0, colon)),
                 Integer.parseInt(text.substring(colon + 1)));
+    }
+
+    /** Parses the output of {@link #workloadName()}. */
+    public static Workload parseWorkload(String name) {
+        return Workload.valueOf(name.toUpperCase(Locale.ROOT).replace('-', '_'));
+    }
+
+    /** Returns the workload's name on the command line and in reports. */
+    public String workloadName() {
+        return workload.name().toLowerCase(Locale.ROOT).replace('_', '-');
+    }
+
+    /** Returns the fixed rate of operations per second, or 0 for a closed loop. */
+    int perSecond() {
+        return workload == Workload.WATCH_LATENCY ? WATCH_LATENCY_RATE : 0;
     }
 
     @Override
@@ -36,6 +53,6 @@ public record Scenario(Workload workload, int inFlight) implements Comparable<Sc
 
     @Override
     public String toString() {
-        return workload.name().toLowerCase(Locale.ROOT) + ":" + inFlight;
+        return workloadName() + ":" + inFlight;
     }
 }

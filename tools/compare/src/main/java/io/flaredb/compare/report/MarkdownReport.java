@@ -126,7 +126,7 @@ public final class MarkdownReport {
                         ? Optional.empty()
                         : samples.ratio(FLAREDB, system, scenario);
         return List.of(
-                scenario.workload().name().toLowerCase(Locale.ROOT),
+                scenario.workloadName(),
                 Integer.toString(scenario.inFlight()),
                 system,
                 formatInteger(throughput.median()),

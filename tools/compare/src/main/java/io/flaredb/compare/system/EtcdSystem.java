@@ -1,5 +1,6 @@
 package io.flaredb.compare.system;
 
+import io.flaredb.bench.Workload;
 import io.flaredb.compare.load.LoadArguments;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -42,6 +43,11 @@ final class EtcdSystem implements ComparedSystem {
         return program == null
                 ? Optional.empty()
                 : ProgramVersion.of(List.of(program.toString(), "--version"), Map.of());
+    }
+
+    @Override
+    public boolean supports(Workload workload) {
+        return COORDINATION.contains(workload) || ComparedSystem.super.supports(workload);
     }
 
     @Override

@@ -2,6 +2,7 @@ package io.flaredb.compare.system;
 
 import static java.util.stream.Collectors.joining;
 
+import io.flaredb.bench.Workload;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.compare.load.LoadArguments;
 import java.io.IOException;
@@ -45,6 +46,11 @@ final class FlareDbSystem implements ComparedSystem {
         return ProgramVersion.of(
                         List.of(installation.flaredb().toString(), "--version"), environment())
                 .map(version -> version + (commit == null ? "" : ", commit " + commit));
+    }
+
+    @Override
+    public boolean supports(Workload workload) {
+        return COORDINATION.contains(workload) || ComparedSystem.super.supports(workload);
     }
 
     @Override
