@@ -320,6 +320,21 @@ class ClientCommandsTest {
     }
 
     @Test
+    void benchExpiryReportsTheDelayAfterTheDeadline() {
+        JsonObject result = json("bench", "expiry", "--keys", "300", "--ttl", "1s");
+        assertThat(result.get("keys").getAsInt()).isEqualTo(300);
+        assertThat(result.get("delay_ms").getAsLong()).isNotNegative();
+    }
+
+    @Test
+    void benchLeasesHoldsAllLeases() {
+        JsonObject result =
+                json("bench", "leases", "--leases", "5", "--warm-up", "1ms", "--seconds", "1");
+        assertThat(result.get("leases").getAsInt()).isEqualTo(5);
+        assertThat(result.get("lost").getAsInt()).isZero();
+    }
+
+    @Test
     void healthSucceedsOnAWorkingCluster() {
         assertThat(json("health").get("health").getAsString()).isEqualTo("healthy");
     }

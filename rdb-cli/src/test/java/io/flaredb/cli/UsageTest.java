@@ -139,7 +139,7 @@ region transfer-leader 2               | missing required option: '--to=STORE'
 region transfer-leader 2 --to x        | '--to': 'x' is not an integer between 0 and 18446744073709551615
 region add-peer 2                      | missing required option: '--store=STORE'
 region remove-peer 2                   | missing required option: '--store=STORE'
-bench                                  | missing command; expected one of run, tso, baselines
+bench                                  | missing command; expected one of run, tso, expiry, leases, baselines
 bench run --workload putt              | 'putt' is not one of put, get, get-stale, cas, cas-contended, scan, mixed, tso, watch-latency, watch-fanout, lock
 bench run --workload put,get-stale,put | --workload contains a duplicate: [put, get-stale, put]
 bench run --in-flight 64,1,64          | --in-flight contains a duplicate: [64, 1, 64]

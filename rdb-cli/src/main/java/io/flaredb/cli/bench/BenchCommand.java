@@ -7,5 +7,11 @@ import picocli.CommandLine.Command;
 @Command(
         name = "bench",
         description = "Measure the cluster's throughput and latency, and this machine's baselines.",
-        subcommands = {BenchRunCommand.class, BenchTsoCommand.class, BenchExpiryCommand.class, BenchLeasesCommand.class, BenchBaselinesCommand.class})
+        subcommands = {
+            BenchRunCommand.class,
+            BenchTsoCommand.class,
+            BenchExpiryCommand.class,
+            BenchLeasesCommand.class,
+            BenchBaselinesCommand.class
+        })
 public final class BenchCommand extends CommandGroup {}

@@ -7,6 +7,7 @@ import io.flaredb.it.torture.TortureReport.Verdict;
 import io.flaredb.it.torture.cluster.TortureCluster;
 import io.flaredb.it.torture.nemesis.FaultPlan;
 import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.workload.CoordinationWorkload;
 import io.flaredb.it.torture.workload.OperationStats;
 import io.flaredb.it.torture.workload.StaticDataSet;
 import io.flaredb.it.torture.workload.TimestampWorkload;
@@ -163,10 +164,14 @@ public final class Torture {
                             stats,
                             problems,
                             isInjectedCorruption);
+            List<FlareDb> clients = clients(cluster, options);
             Workload workload =
-                    new Workload(
+                    new Workload(options, clients, stats, problems, isInjectedCorruption);
+            CoordinationWorkload coordination =
+                    new CoordinationWorkload(
                             options,
-                            clients(cluster, options),
+                            clients,
+                            cluster.connector(TIMEOUTS.getFirst()),
                             stats,
                             problems,
                             isInjectedCorruption);
@@ -190,6 +195,7 @@ public final class Torture {
             timestamps.stop();
             workload.stop();
             staticData.stop();
+            coordination.stop();
             timeline.log("workload stopped");
             if (!unrecovered) {
                 try {
@@ -204,6 +210,7 @@ public final class Torture {
                     unrecovered ? cluster.client(UNRECOVERED_READ_TIMEOUT) : longTimeoutClient;
             workload.readAll(reader);
             staticData.readAll(reader);
+            CoordinationWorkload.Coverage coverage = coordination.check(reader, !unrecovered);
             recovery.checkExits();
             cluster.stop();
             Duration checkTime = options.duration().dividedBy(2);
@@ -221,6 +228,7 @@ public final class Torture {
                             timeline,
                             problems,
                             verdicts,
+                            coverage,
                             countLogLines(options.report(), SNAPSHOT_INSTALLED),
                             countLogLines(options.report(), STEP_STARTED));
             report.write();

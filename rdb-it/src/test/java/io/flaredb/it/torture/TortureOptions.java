@@ -55,6 +55,13 @@ public record TortureOptions(
         faults = Set.copyOf(faults);
     }
 
+    /** Returns whether the run includes faults that make a store reject writes. */
+    public boolean disksFail() {
+        return faults.contains(FaultType.DISK_FULL)
+                || faults.contains(FaultType.IO_ERROR)
+                || faults.contains(FaultType.FLIP);
+    }
+
     private static void check(String name, long value, long min, long max) {
         if (value < min || value > max) {
             throw new IllegalArgumentException(

@@ -2,6 +2,7 @@ package io.flaredb.it.torture;
 
 import io.flaredb.it.torture.verdict.ProblemLog;
 import io.flaredb.it.torture.verdict.ProblemLog.Kind;
+import io.flaredb.it.torture.workload.CoordinationWorkload;
 import io.flaredb.it.torture.workload.OperationStats;
 import io.flaredb.it.torture.workload.OperationStats.Outcome;
 import java.io.IOException;
@@ -22,6 +23,7 @@ record TortureReport(
         Timeline timeline,
         ProblemLog problems,
         HistoryCheck verdicts,
+        CoordinationWorkload.Coverage coverage,
         long snapshots,
         long steps) {
     /** The overall verdict. */
@@ -50,8 +52,12 @@ record TortureReport(
     String summary() {
         return ("torture: seed=%d minutes=%d tried=%d acknowledged=%d unknown=%d failed=%d"
                         + " resolved=%d"
-                        + " timestamps=%d faults=%s snapshots=%d scheduler-steps=%d keys=%d range-deletes=%d violations=%d lost=%d doubled=%d"
-                        + " reused-versions=%d repeated-timestamps=%d undecided=%d replicas=%s"
+                        + " timestamps=%d faults=%s snapshots=%d scheduler-steps=%d keys=%d range-deletes=%d"
+                        + " watch-events=%d resyncs=%d expirations=%d locks=%d fenced-writes=%d"
+                        + " violations=%d lost=%d doubled=%d"
+                        + " reused-versions=%d repeated-timestamps=%d"
+                        + " watch-mismatches=%d early-expiries=%d not-expired=%d fencing-violations=%d"
+                        + " undecided=%d replicas=%s"
                         + " no-failover=%d unexpected=%d longest-gap-ms=%d verdict=%s")
                 .formatted(
                         options.seed(),
@@ -67,11 +73,20 @@ record TortureReport(
                         steps,
                         verdicts.keys(),
                         rangeDeletes(),
+                        coverage.watchEvents(),
+                        coverage.resyncs(),
+                        coverage.expirations(),
+                        coverage.acquisitions(),
+                        coverage.fencedWrites(),
                         problems.count(Kind.VIOLATION),
                         problems.count(Kind.LOST),
                         problems.count(Kind.DOUBLED),
                         problems.count(Kind.REUSED_VERSION),
                         problems.count(Kind.REPEATED_TIMESTAMP),
+                        problems.count(Kind.WATCH_MISMATCH),
+                        problems.count(Kind.EARLY_EXPIRY),
+                        problems.count(Kind.NOT_EXPIRED),
+                        problems.count(Kind.FENCING),
                         verdicts.undecided().size(),
                         replicas(),
                         problems.count(Kind.NO_FAILOVER),

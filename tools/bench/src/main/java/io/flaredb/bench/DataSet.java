@@ -13,8 +13,12 @@ import java.util.stream.IntStream;
  * @param contendedKeys the number of keys for {@link Workload#CAS_CONTENDED}; at least 1
  * @param valueBytes the size of each value, 1 byte to 4 MiB
  * @param seed the seed for key choices and values
+ * @param watchers the number of watchers for {@link Workload#WATCH_FANOUT}; at least 1
  */
-public record DataSet(int keys, int contendedKeys, int valueBytes, long seed) {
+public record DataSet(int keys, int contendedKeys, int valueBytes, long seed, int watchers) {
+    /** The number of watchers, unless the caller chooses another. */
+    public static final int DEFAULT_WATCHERS = 1_000;
+
     private static final int DEFAULT_KEYS = 100_000;
     private static final int MAX_DEFAULT_BYTES = 1 << 30;
     private static final byte[] KEY = "bench-0000000000".getBytes(StandardCharsets.US_ASCII);
@@ -28,6 +32,15 @@ public record DataSet(int keys, int contendedKeys, int valueBytes, long seed) {
                                     + " each must be at least 1")
                             .formatted(keys, contendedKeys, valueBytes));
         }
+        if (watchers < 1) {
+            throw new IllegalArgumentException(
+                    "watcher count is " + watchers + "; it must be at least 1");
+        }
+    }
+
+    /** Creates a data set with the default number of watchers. */
+    public DataSet(int keys, int contendedKeys, int valueBytes, long seed) {
+        this(keys, contendedKeys, valueBytes, seed, DEFAULT_WATCHERS);
     }
 
     /**

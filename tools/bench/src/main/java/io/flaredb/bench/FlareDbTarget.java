@@ -7,12 +7,17 @@ import io.flaredb.client.AsyncRawKv;
 import io.flaredb.client.CasResult;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.VersionedValue;
+import io.flaredb.client.recipe.AsyncDistributedLock;
+import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.tso.AsyncTso;
+import io.flaredb.client.watch.Watch;
+import io.flaredb.client.watch.WatchEvent;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 
 /** A benchmark target that accesses FlareDB through the public client API. */
 public final class FlareDbTarget implements Target {
@@ -89,6 +94,31 @@ public final class FlareDbTarget implements Target {
     @Override
     public CompletableFuture<Long> timestamp() {
         return tso.next();
+    }
+
+    @Override
+    public CompletableFuture<?> putWatched(Bytes key, Bytes value) {
+        return cas.put(key, value);
+    }
+
+    @Override
+    public Watcher watch(Bytes prefix, Consumer<Bytes> listener) {
+        Watch watch =
+                db.watches()
+                        .watch(
+                                KeyRange.startingWith(prefix),
+                                event -> {
+                                    if (event instanceof WatchEvent.Put put && !put.initial()) {
+                                        listener.accept(put.key());
+                                    }
+                                });
+        return watch::close;
+    }
+
+    @Override
+    public Contender contender(Bytes name) {
+        AsyncDistributedLock lock = db.recipes().lock(name).async();
+        return () -> lock.acquire().thenCompose(HeldLock::closeAsync);
     }
 
     @Override

@@ -1,10 +1,10 @@
 package io.flaredb.bench;
 
-import java.util.function.Consumer;
 import io.flaredb.bytes.Bytes;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 
 /**
  * An asynchronous key-value store that a benchmark runs against.
@@ -100,7 +100,7 @@ public interface Target extends AutoCloseable {
         throw new IllegalStateException(name() + " does not support watches");
     }
 
-    /** Creates a contender for a lock, with its own lease. May block. */
+    /** Creates a contender for a lock. May block. */
     default Contender contender(Bytes lock) {
         throw new IllegalStateException(name() + " does not support locks");
     }
@@ -116,9 +116,9 @@ public interface Target extends AutoCloseable {
         /** Waits for the lock and releases it immediately. */
         CompletableFuture<?> lockAndUnlock();
 
-        /** Ends the contender's lease. May block. */
+        /** Frees the contender's resources, if it has any. May block. */
         @Override
-        void close();
+        default void close() {}
     }
 
     private <T> CompletableFuture<T> unsupported() {

@@ -23,7 +23,9 @@ public enum Workload {
     TSO,
     /** Writes a CAS key and waits until one watcher has received the event. */
     WATCH_LATENCY,
-    /** Writes a CAS key and waits until {@link DataSet#watchers} watchers have received the event. */
+    /**
+     * Writes a CAS key and waits until {@link DataSet#watchers} watchers have received the event.
+     */
     WATCH_FANOUT,
     /** Acquires and releases one lock. Each operation in flight is a separate contender. */
     LOCK

@@ -1,9 +1,9 @@
 package io.flaredb.compare;
 
-import io.flaredb.compare.load.Scenario;
 import io.flaredb.bench.DataSet;
 import io.flaredb.bench.WarmUp;
 import io.flaredb.bench.Workload;
+import io.flaredb.compare.load.Scenario;
 import io.flaredb.compare.report.JsonComparisonReport;
 import io.flaredb.compare.report.MarkdownReport;
 import io.flaredb.compare.system.ComparedSystem;
@@ -91,8 +91,9 @@ final class BenchCompare implements Callable<Integer> {
             names = "--workloads",
             split = ",",
             defaultValue = "get,put,cas",
-            description = "Workloads to run, in order: get, put, cas, watch-latency, watch-fanout"
- + " or lock. Default: get,put,cas.")
+            description =
+                    "Workloads to run, in order: get, put, cas, watch-latency, watch-fanout"
+                            + " or lock. Default: get,put,cas.")
     private List<Workload> workloads = new ArrayList<>();
 
     @Option(

@@ -41,7 +41,13 @@ record Plan(
 
     private static final int MAX_IN_FLIGHT = 65_536; // the FlareDB client's default limit
     private static final Set<Workload> SUPPORTED_WORKLOADS =
-            Set.of(Workload.PUT, Workload.GET, Workload.CAS, Workload.WATCH_LATENCY, Workload.WATCH_FANOUT, Workload.LOCK);
+            Set.of(
+                    Workload.PUT,
+                    Workload.GET,
+                    Workload.CAS,
+                    Workload.WATCH_LATENCY,
+                    Workload.WATCH_FANOUT,
+                    Workload.LOCK);
 
     Plan {
         if (rounds < 1 || nodes < 1 || nodes > 7 || valueBytes < 1) {
@@ -64,7 +70,8 @@ record Plan(
                     "--workloads and --in-flight must not contain duplicates");
         }
         if (!SUPPORTED_WORKLOADS.containsAll(workloads)) {
-            throw new IllegalArgumentException("--workloads must contain only put, get, cas, watch-latency, watch-fanout and lock");
+            throw new IllegalArgumentException(
+                    "--workloads must contain only put, get, cas, watch-latency, watch-fanout and lock");
         }
         int highest = inFlight.stream().mapToInt(Integer::intValue).max().orElse(0);
         int limit = Math.min(keys, MAX_IN_FLIGHT);

@@ -17,6 +17,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Supplier;
 import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -69,6 +70,7 @@ public final class TortureCluster implements AutoCloseable {
         arguments.add("--read-mode=" + options.readMode());
         arguments.add("--snapshot-count=" + SNAPSHOT_COUNT);
         arguments.add("--session-ttl=30s"); // makes idle sessions expire
+        arguments.add("--watch-history-size=256KiB"); // makes slow watchers resync
         for (int i = 0; i <= replicas; i++) {
             List<String> own = new ArrayList<>(arguments);
             own.add("--row-cache-size=" + ROW_CACHE_SIZES.get(i % ROW_CACHE_SIZES.size()));
@@ -185,9 +187,19 @@ public final class TortureCluster implements AutoCloseable {
 
     /** Creates a client that is closed with the cluster. */
     public FlareDb client(Duration timeout) {
+        return connect(nextClientOptions(timeout));
+    }
+
+    /** Returns a thread-safe source of clients, each of which its user must close. */
+    public Supplier<FlareDb> connector(Duration timeout) {
+        FlareDbOptions options = nextClientOptions(timeout);
+        return () -> FlareDb.connect(endpoints, options);
+    }
+
+    private FlareDbOptions nextClientOptions(Duration timeout) {
         FlareDbOptions options =
                 credentials == null ? FlareDbOptions.defaults() : credentials.nextClient();
-        return connect(options.withTimeout(timeout));
+        return options.withTimeout(timeout);
     }
 
     private FlareDb connect(FlareDbOptions options) {

@@ -1,6 +1,7 @@
 package io.flaredb.it.torture.workload;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import java.util.ArrayList;
 import java.util.List;
@@ -47,6 +48,11 @@ public final class KeyPool {
     /** Returns a key with the given name in a region. */
     public static String keyOf(int region, String name) {
         return "r" + region + "/" + name;
+    }
+
+    /** Returns the first letter of the name in a result of {@link #keyOf}. */
+    static String initialOf(Bytes key) {
+        return Character.toString(key.unsafeArray()[keyOf(0, "").length()]);
     }
 
     /** Returns the range that contains exactly the given adjacent keys. */

@@ -1,9 +1,11 @@
 package io.flaredb.it.torture.workload;
 
 import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.LeaseEndedException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
@@ -113,6 +115,69 @@ final class OperationExecutor {
                 };
         return execute(kind, keys, calls, operation, OperationExecutor::fromResolvedWrite)
                 instanceof Result.Completed;
+    }
+
+    /** Runs a CAS batch, like {@link #execute}. */
+    Result<CasBatchResult> executeBatch(List<WorkloadKey> keys, Supplier<CasBatchResult> batch) {
+        return execute(
+                OperationStats.Kind.CAS_BATCH,
+                keys,
+                List.of(),
+                batch,
+                outcome -> {
+                    if (outcome instanceof WriteOutcome.Batch(CasBatchResult result)) {
+                        return new Result.Completed<>(result);
+                    }
+                    if (outcome instanceof WriteOutcome.NotApplied) {
+                        return new Result.NoEffect<>();
+                    }
+                    throw new IllegalStateException("a batch resolved to " + outcome);
+                });
+    }
+
+    /**
+     * Runs an operation without resolving an unknown outcome, and without counting it toward the
+     * availability of a region.
+     *
+     * @throws LeaseEndedException if the operation does; that is a response and not a failure
+     */
+    <A> Result<A> attempt(OperationStats.Kind kind, Supplier<A> operation) {
+        try {
+            A response = operation.get();
+            stats.count(kind, Outcome.ACKNOWLEDGED);
+            return new Result.Completed<>(response);
+        } catch (LeaseEndedException e) {
+            stats.count(kind, Outcome.ACKNOWLEDGED);
+            throw e;
+        } catch (RuntimeException e) {
+            recordFailure(kind, e);
+            return hadNoEffect(e) ? new Result.NoEffect<>() : new Result.Unknown<>();
+        }
+    }
+
+    /** Counts a failure, and reports it unless an injected fault explains it. */
+    void recordFailure(OperationStats.Kind kind, Throwable failure) {
+        stats.count(kind, hadNoEffect(failure) ? Outcome.FAILED : Outcome.UNKNOWN);
+        boolean explained =
+                switch (failure) {
+                    case UnavailableException _, OutcomeUnknownException _ -> true;
+                    case RequestRejectedException _ -> mayRejectWrites;
+                    case CorruptionException corruption -> isInjectedCorruption.test(corruption);
+                    default -> false;
+                };
+        if (!explained) {
+            problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, kind + " " + failure);
+        }
+    }
+
+    private static boolean hadNoEffect(Throwable failure) {
+        return failure instanceof UnavailableException
+                || failure instanceof RequestRejectedException;
+    }
+
+    /** Returns the time since the start of the run. */
+    long nanos() {
+        return stats.nanos();
     }
 
     /** Every write stays within one region, so a partial result is an error. */

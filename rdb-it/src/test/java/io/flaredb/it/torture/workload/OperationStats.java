@@ -20,6 +20,12 @@ public final class OperationStats {
         RAW_GET,
         RAW_BATCH,
         RAW_DELETE_RANGE,
+        EXPIRY_PUT,
+        LEASE_GRANT,
+        LEASE_RENEW,
+        LEASE_REVOKE,
+        WATCH,
+        LOCK_ACQUIRE,
         TIMESTAMPS
     }
 

@@ -6,7 +6,6 @@ import io.flaredb.it.history.Recorder;
 import io.flaredb.it.history.model.CasRegister;
 import io.flaredb.it.history.model.RawRegister;
 import io.flaredb.it.torture.TortureOptions;
-import io.flaredb.it.torture.nemesis.FaultType;
 import io.flaredb.it.torture.verdict.ProblemLog;
 import java.util.List;
 import java.util.SplittableRandom;
@@ -42,11 +41,8 @@ public final class Workload {
         rawRecorder = new Recorder<>(capacity);
         casKeys = new KeyPool("c", options.regions());
         rawKeys = new KeyPool("w", options.regions());
-        boolean disksFail =
-                options.faults().contains(FaultType.DISK_FULL)
-                        || options.faults().contains(FaultType.IO_ERROR)
-                        || options.faults().contains(FaultType.FLIP);
-        executor = new OperationExecutor(stats, problems, isInjectedCorruption, disksFail);
+        executor =
+                new OperationExecutor(stats, problems, isInjectedCorruption, options.disksFail());
         counters = new CounterWorkload(options.regions(), executor, problems);
         threads = new LoadThreads(problems);
         SplittableRandom random = new SplittableRandom(options.seed());

@@ -78,7 +78,8 @@ public final class LoadRunner {
         }
     }
 
-    private LoadLoop loop(LoadOptions options, CoordinationLoad coordination, Measurement measurement) {
+    private LoadLoop loop(
+            LoadOptions options, CoordinationLoad coordination, Measurement measurement) {
         SplittableRandom seeds = new SplittableRandom(set.seed());
         List<Slot> slots = new ArrayList<>();
         for (int i = 0; i < options.inFlight(); i++) {
@@ -86,7 +87,7 @@ public final class LoadRunner {
                     new Slot(
                             clients,
                             space,
- coordination,
+                            coordination,
                             options.workload(),
                             i,
                             options.inFlight(),

@@ -40,6 +40,7 @@ class ClosedLoopTest {
                                     new Slot(
                                             clients,
                                             KEYS,
+                                            new CoordinationLoad(),
                                             Workload.PUT,
                                             i,
                                             IN_FLIGHT,

@@ -120,6 +120,7 @@ class FixedRateLoopTest {
                                 new Slot(
                                         List.of(target),
                                         KEYS,
+                                        new CoordinationLoad(),
                                         Workload.PUT,
                                         i,
                                         inFlight,

@@ -1,20 +1,17 @@
 package io.flaredb.compare.driver;
 
-import java.util.function.Consumer;
-import io.flaredb.compare.etcd.proto.LeaseGrpc;
-import io.flaredb.compare.etcd.proto.LockGrpc;
-import io.flaredb.compare.etcd.proto.LockRequest;
-import io.flaredb.compare.etcd.proto.LockResponse;
-import io.flaredb.compare.etcd.proto.UnlockRequest;
-import io.flaredb.compare.etcd.proto.UnlockResponse;
-import io.flaredb.compare.etcd.proto.LeaseGrantRequest;
-import io.flaredb.compare.etcd.proto.LeaseRevokeRequest;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.compare.etcd.proto.Compare;
 import io.flaredb.compare.etcd.proto.KVGrpc;
 import io.flaredb.compare.etcd.proto.KVGrpc.KVStub;
+import io.flaredb.compare.etcd.proto.LeaseGrantRequest;
+import io.flaredb.compare.etcd.proto.LeaseGrpc;
+import io.flaredb.compare.etcd.proto.LeaseRevokeRequest;
+import io.flaredb.compare.etcd.proto.LockGrpc;
+import io.flaredb.compare.etcd.proto.LockRequest;
+import io.flaredb.compare.etcd.proto.LockResponse;
 import io.flaredb.compare.etcd.proto.PutRequest;
 import io.flaredb.compare.etcd.proto.PutResponse;
 import io.flaredb.compare.etcd.proto.RangeRequest;
@@ -22,6 +19,8 @@ import io.flaredb.compare.etcd.proto.RangeResponse;
 import io.flaredb.compare.etcd.proto.RequestOp;
 import io.flaredb.compare.etcd.proto.TxnRequest;
 import io.flaredb.compare.etcd.proto.TxnResponse;
+import io.flaredb.compare.etcd.proto.UnlockRequest;
+import io.flaredb.compare.etcd.proto.UnlockResponse;
 import io.flaredb.compare.load.ComparedTarget;
 import io.flaredb.compare.load.LoadClient;
 import io.grpc.ManagedChannel;
@@ -29,6 +28,7 @@ import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.StreamObserver;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -131,7 +131,8 @@ final class EtcdTarget extends ComparedTarget {
         private final LockRequest request;
 
         LockServiceContender(Bytes name) {
-            LeaseGrantRequest grant = LeaseGrantRequest.newBuilder().setTtl(LEASE_TTL_SECONDS).build();
+            LeaseGrantRequest grant =
+                    LeaseGrantRequest.newBuilder().setTtl(LEASE_TTL_SECONDS).build();
             long lease = leases.leaseGrant(grant).getId();
             request = LockRequest.newBuilder().setName(bytes(name)).setLease(lease).build();
         }
@@ -151,7 +152,9 @@ final class EtcdTarget extends ComparedTarget {
 
         @Override
         public void close() {
-            var _ = leases.leaseRevoke(LeaseRevokeRequest.newBuilder().setId(request.getLease()).build());
+            var _ =
+                    leases.leaseRevoke(
+                            LeaseRevokeRequest.newBuilder().setId(request.getLease()).build());
         }
     }
 

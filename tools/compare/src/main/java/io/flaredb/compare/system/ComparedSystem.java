@@ -1,19 +1,20 @@
 package io.flaredb.compare.system;
 
-import java.util.Set;
 import io.flaredb.bench.Workload;
 import io.flaredb.compare.load.LoadArguments;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 
 /**
  * A system under comparison. It starts its servers and supplies the command for its client process.
  */
 public interface ComparedSystem {
     /** The workloads that need watches or locks, which only some drivers implement. */
-    Set<Workload> COORDINATION = Set.of(Workload.WATCH_LATENCY, Workload.WATCH_FANOUT, Workload.LOCK);
+    Set<Workload> COORDINATION =
+            Set.of(Workload.WATCH_LATENCY, Workload.WATCH_FANOUT, Workload.LOCK);
 
     /** Returns the name used in reports and in {@code --systems}. */
     String name();
@@ -33,7 +34,8 @@ public interface ComparedSystem {
     default boolean supports(Workload workload) {
         return switch (workload) {
             case PUT, GET, CAS -> true;
-            case GET_STALE, CAS_CONTENDED, SCAN, MIXED, TSO, WATCH_LATENCY, WATCH_FANOUT, LOCK -> false;
+            case GET_STALE, CAS_CONTENDED, SCAN, MIXED, TSO, WATCH_LATENCY, WATCH_FANOUT, LOCK ->
+                    false;
         };
     }
 

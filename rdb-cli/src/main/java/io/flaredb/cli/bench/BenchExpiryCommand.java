@@ -1,0 +1,91 @@
+package io.flaredb.cli.bench;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.cli.command.ClientCommand;
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.cli.output.Output;
+import io.flaredb.client.Expiry;
+import io.flaredb.client.FlareDb;
+import java.time.Duration;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/**
+ * Implements {@code flaredb bench expiry}, which measures how late simultaneous deadlines expire.
+ */
+@Command(
+        name = "expiry",
+        description =
+                "Write keys that share one deadline, and measure how long after it they are gone."
+                        + " Writes keys with the prefix \"bench-expiry-\".")
+final class BenchExpiryCommand extends ClientCommand {
+    private static final Bytes VALUE = Bytes.wrap(new byte[128]);
+    private static final Duration MIN_TTL = Duration.ofMillis(1);
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(20);
+    private static final Duration MAX_DELAY = Duration.ofMinutes(10);
+
+    @Option(
+            names = "--keys",
+            paramLabel = "N",
+            defaultValue = "100000",
+            converter = BenchConverters.Keys.class,
+            description = "Number of keys. Default: 100000.")
+    private int keys;
+
+    @Option(
+            names = "--ttl",
+            paramLabel = "DURATION",
+            defaultValue = "20s",
+            converter = Converters.Durations.class,
+            description =
+                    "Time from the first write to the deadline. It must suffice to write all keys."
+                            + " Default: 20s.")
+    private Duration ttl = Duration.ZERO;
+
+    record ResultJson(int keys, long delayMs) {}
+
+    @Override
+    protected ExitCode run(FlareDb db, Output output) {
+        String prefix = "bench-expiry-" + System.currentTimeMillis() + "-";
+        KeyRange range = KeyRange.startingWith(Bytes.utf8(prefix));
+        db.cas().count(range); // connects, so that the writes start without a delay
+        long deadline = System.nanoTime() + ttl.toNanos();
+        BenchRequests.runAll(
+                keys,
+                i ->
+                        db.cas()
+                                .async()
+                                .put(Bytes.utf8(prefix + i), VALUE, Expiry.after(until(deadline))));
+        BenchRequests.sleep(Duration.ofNanos(deadline - System.nanoTime()));
+        while (!db.cas().scan(range, 1).isEmpty()) {
+            if (System.nanoTime() - deadline > MAX_DELAY.toNanos()) {
+                throw new CommandException(
+                        ExitCode.FAILED,
+                        "keys still exist %d minutes after their deadline"
+                                .formatted(MAX_DELAY.toMinutes()));
+            }
+            BenchRequests.sleep(POLL_INTERVAL);
+        }
+        long delay = Duration.ofNanos(System.nanoTime() - deadline).toMillis();
+        if (output.isJson()) {
+            output.json(new ResultJson(keys, delay));
+        } else {
+            output.line(keys + " keys were gone " + delay + " ms after their deadline");
+        }
+        return ExitCode.OK;
+    }
+
+    private Duration until(long deadline) {
+        Duration remaining = Duration.ofNanos(deadline - System.nanoTime());
+        if (remaining.compareTo(MIN_TTL) < 0) {
+            throw new CommandException(
+                    ExitCode.FAILED,
+                    "writing %d keys took longer than --ttl (%d ms); use a longer --ttl"
+                            .formatted(keys, ttl.toMillis()));
+        }
+        return remaining;
+    }
+}

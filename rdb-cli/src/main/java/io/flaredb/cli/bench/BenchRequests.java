@@ -1,0 +1,43 @@
+package io.flaredb.cli.bench;
+
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.IntFunction;
+
+/** Sends the requests that prepare a benchmark, and waits between its phases. */
+final class BenchRequests {
+    private static final int IN_FLIGHT = 256;
+
+    private BenchRequests() {}
+
+    /** Sends {@code count} requests, a bounded number at a time, and throws the first failure. */
+    static void runAll(int count, IntFunction<CompletableFuture<?>> request) {
+        Queue<CompletableFuture<?>> inFlight = new ArrayDeque<>();
+        try {
+            for (int i = 0; i < count; i++) {
+                if (inFlight.size() == IN_FLIGHT) {
+                    inFlight.remove().join();
+                }
+                inFlight.add(request.apply(i));
+            }
+            inFlight.forEach(CompletableFuture::join);
+        } catch (CompletionException e) {
+            throw e.getCause() instanceof RuntimeException failure ? failure : e;
+        }
+    }
+
+    /** Waits, unless the duration is negative. */
+    static void sleep(Duration duration) {
+        try {
+            Thread.sleep(duration);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new CommandException(ExitCode.FAILED, "interrupted");
+        }
+    }
+}
