@@ -10,6 +10,7 @@ import io.flaredb.it.history.model.RawRegister.Input;
 import io.flaredb.it.history.model.RawRegister.Output;
 import io.flaredb.it.torture.TortureReport.Verdict;
 import io.flaredb.it.torture.verdict.ProblemLog;
+import io.flaredb.it.torture.workload.CoordinationWorkload;
 import io.flaredb.it.torture.workload.OperationStats;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -97,6 +98,7 @@ class HistoryCheckTest {
                         new Timeline(stats),
                         problems,
                         verdicts,
+                        new CoordinationWorkload.Coverage(0, 0, 0, 0, 0),
                         0,
                         0);
         assertThat(report.summary()).endsWith(" verdict=" + report.verdict());

@@ -40,7 +40,7 @@ class ExpiryAuditTest {
         audit.recordWrite(KEY, 1, lifetime);
         audit.recordExpired(KEY, 1, 500);
 
-        assertProblem("EARLY_EXPIRY: version 1 of k");
+        assertProblem("EARLY_EXPIRY: version 1 of \"k\"");
     }
 
     @Test
@@ -49,7 +49,7 @@ class ExpiryAuditTest {
         audit.recordWrite(KEY, 2, Lifetime.unlimited());
         audit.recordExpired(KEY, 2, 500);
 
-        assertProblem("EARLY_EXPIRY: version 2 of k expired although it has no expiry");
+        assertProblem("EARLY_EXPIRY: version 2 of \"k\" expired although it has no expiry");
     }
 
     @Test

@@ -206,7 +206,7 @@ public final class WatchAudit {
         }
 
         private synchronized long resyncCount() {
-            return baselines.size() - 1;
+            return baselines.size() - 1L;
         }
 
         private synchronized void check(Map<Bytes, List<Entry>> histories, List<String> found) {

@@ -182,6 +182,6 @@ class WatchAuditTest {
         log.recordSynced(26);
         log.recordClosed();
 
-        assertMismatch("w, key k: did not receive PUT of version 2 as current state");
+        assertMismatch("w, key \"k\": did not receive PUT of version 2 as current state");
     }
 }
