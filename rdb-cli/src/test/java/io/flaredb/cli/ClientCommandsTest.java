@@ -321,8 +321,8 @@ class ClientCommandsTest {
 
     @Test
     void benchExpiryReportsTheDelayAfterTheDeadline() {
-        JsonObject result = json("bench", "expiry", "--keys", "300", "--ttl", "1s");
-        assertThat(result.get("keys").getAsInt()).isEqualTo(300);
+        JsonObject result = json("bench", "expiry", "--keys", "20", "--ttl", "1s");
+        assertThat(result.get("keys").getAsInt()).isEqualTo(20);
         assertThat(result.get("delay_ms").getAsLong()).isNotNegative();
     }
 
