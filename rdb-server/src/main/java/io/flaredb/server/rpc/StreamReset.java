@@ -11,15 +11,6 @@ import java.io.InputStream;
  * data. A gRPC server resets a stream, and drops that data, only if a marshaller throws.
  */
 final class StreamReset {
-    private static final StatusRuntimeException STALLED =
-            Status.UNAVAILABLE
-                    .withDescription("the client does not read its watch stream")
-                    .asRuntimeException();
-
-    static {
-        STALLED.setStackTrace(new StackTraceElement[0]); // gRPC logs the exception
-    }
-
     private StreamReset() {}
 
     /** Returns a descriptor whose stream is reset when the instance {@code reset} is sent. */
@@ -30,7 +21,7 @@ final class StreamReset {
                     @SuppressWarnings("ReferenceEquality")
                     public InputStream stream(R response) {
                         if (response == reset) {
-                            throw STALLED;
+                            throw stalled();
                         }
                         return method.streamResponse(response);
                     }
@@ -41,5 +32,14 @@ final class StreamReset {
                     }
                 };
         return method.toBuilder(method.getRequestMarshaller(), responses).build();
+    }
+
+    private static StatusRuntimeException stalled() {
+        StatusRuntimeException stalled =
+                Status.UNAVAILABLE
+                        .withDescription("the client does not read its watch stream")
+                        .asRuntimeException();
+        stalled.setStackTrace(new StackTraceElement[0]); // gRPC logs the exception
+        return stalled;
     }
 }

@@ -342,33 +342,33 @@ final class WatchDispatcher {
         }
 
         private void serve(Watcher current) {
-            WatchRegionResponse.Builder response = WatchRegionResponse.newBuilder();
-            boolean wasScanning = current.isScanning();
-            if (confirmed && current.hasWork()) {
-                // A page must not wait for memory, because it may be holding that memory itself.
-                boolean advanced =
-                        current.read(response, responseBytes(), hasMemory() || pageBytes > 0);
-                setPageBytes(current.pageBytes());
-                (advanced ? runnable : waitingForMemory).add(this);
-            } else if (redirect != null) {
-                if (confirmed) {
-                    sink.send(response.setPosition(current.progress()).build());
-                }
-                release();
-                WatchMessages.end(sink, redirect);
-                return;
-            } else if (current.isHistoryLost()) {
+            if (current.isHistoryLost()) {
                 checkIsLeader(current.region().peer()); // a new leader may have the history
                 metrics.resyncs().increment();
                 release();
                 sink.send(WatchMessages.HISTORY_LOST);
                 sink.complete();
                 return;
+            }
+            WatchRegionResponse.Builder response = WatchRegionResponse.newBuilder();
+            boolean mustRespond = !confirmed || progressDue;
+            if (confirmed && current.hasWork()) {
+                boolean wasScanning = current.isScanning();
+                // A page must not wait for memory, because it may be holding that memory itself.
+                boolean advanced =
+                        current.read(response, responseBytes(), hasMemory() || pageBytes > 0);
+                setPageBytes(current.pageBytes());
+                (advanced ? runnable : waitingForMemory).add(this);
+                mustRespond |= wasScanning && !current.isScanning(); // a page may be empty
+            }
+            // Decide now: under constant writes, the watcher has new work when it is next served.
+            if (redirect != null && !current.hasWork()) {
+                failure = redirect;
+                mustRespond = true;
             } else if (current.needsPage()) {
                 scan(current);
             }
-            boolean hasPage = wasScanning && !current.isScanning(); // it may be empty
-            if (response.getEventsCount() > 0 || hasPage || !confirmed || progressDue) {
+            if (mustRespond || response.getEventsCount() > 0) {
                 send(response.setPosition(current.progress()).build());
             }
         }

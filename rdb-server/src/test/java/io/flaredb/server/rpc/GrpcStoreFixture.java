@@ -50,7 +50,7 @@ final class GrpcStoreFixture implements AutoCloseable {
                 RpcServer.start(
                         HostAndPort.parse("127.0.0.1:0"),
                         options.environment(),
-                        List.of(service),
+                        List.of(service, new WatchService(node.watches())),
                         Duration.ofSeconds(5),
                         loops);
         channel =

@@ -251,6 +251,40 @@ class WatchHandlerTest {
         assertThat(watch.next().getPosition().hasScanKey()).isFalse();
     }
 
+    @Test
+    void initialStateCompletesAlthoughChangesNeverPause() {
+        start(LIMITS);
+        write(node, put("a", 200_000), put("b", 200_000), put("c", 200_000));
+        RecordingWatch watch = established(all().setInitialState(true));
+
+        boolean complete = false;
+        for (int responses = 0; responses < 200 && !complete; responses++) {
+            while (watch.unreadCount() == 0) {
+                write(node, put("a"));
+            }
+            write(node, put("a"));
+            complete = !watch.next().getPosition().hasScanKey();
+        }
+
+        assertThat(complete).isTrue();
+    }
+
+    @Test
+    void tenThousandWatchersReceiveOnlyTheirOwnKeys() {
+        start(LIMITS.withMaxWatches(10_000));
+        List<RecordingWatch> watches =
+                IntStream.range(0, 10_000)
+                        .mapToObj(i -> watch(node, range(node, "k" + i, "k" + i + "\0")))
+                        .toList();
+        watches.forEach(RecordingWatch::established);
+
+        write(node, put("k77"), put("k9999"));
+
+        assertThat(describe(watches.get(77).events(1))).containsExactly("put k77@1");
+        assertThat(describe(watches.get(9_999).events(1))).containsExactly("put k9999@1");
+        assertThat(watches).allMatch(each -> each.unreadCount() == 0);
+    }
+
     /** The client reconnects at random events, also in the middle of a page or an entry. */
     @Test
     void initialStateAndConcurrentChangesFormOneHistoryAcrossReconnects() {

@@ -73,6 +73,7 @@ class CorpusReplayTest {
                         "FlareKv",
                         "FlareRegion",
                         "FlareStore",
+                        "FlareWatch",
                         "PdMembership",
                         "PlacementDriver",
                         "Raft",

@@ -17,6 +17,7 @@ import io.flaredb.fuzz.rpc.RaftRpcTarget;
 import io.flaredb.fuzz.rpc.RegionRpcTarget;
 import io.flaredb.fuzz.rpc.StoreAdminRpcTarget;
 import io.flaredb.fuzz.rpc.StoreCheckpointRpcTarget;
+import io.flaredb.fuzz.rpc.WatchRpcTarget;
 import io.flaredb.kv.session.SessionsTarget;
 import io.flaredb.pd.driver.PdMetadataTarget;
 import io.flaredb.raft.snapshot.RaftStateTarget;
@@ -35,6 +36,7 @@ final class FuzzTargets {
 
     static {
         TARGETS.put("kv-rpc", KvRpcTarget::new);
+        TARGETS.put("watch-rpc", WatchRpcTarget::new);
         TARGETS.put("region-rpc", RegionRpcTarget::new);
         TARGETS.put("store-rpc", StoreAdminRpcTarget::new);
         TARGETS.put("pd-rpc", PdRpcTarget::new);

@@ -9,6 +9,8 @@ import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
+import io.grpc.StatusException;
+import io.grpc.stub.ClientCalls;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -95,6 +97,27 @@ final class RawRpcClient implements AutoCloseable {
             call.halfClose();
         }
         return new Reply(closed.join(), responses);
+    }
+
+    /** Opens an endless stream, and returns OK at its first response or else its status. */
+    Status callUntilFirstResponse(MethodDescriptor<?, ?> method, byte[] request, Duration timeout) {
+        var call =
+                ClientCalls.blockingV2ServerStreamingCall(
+                        channel,
+                        method.toBuilder(RAW, RAW).build(),
+                        CallOptions.DEFAULT.withDeadlineAfter(timeout),
+                        request);
+        try {
+            var _ = call.read();
+            return Status.OK;
+        } catch (StatusException e) {
+            return e.getStatus();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return Status.CANCELLED;
+        } finally {
+            call.cancel("the first response has arrived", null);
+        }
     }
 
     @Override
