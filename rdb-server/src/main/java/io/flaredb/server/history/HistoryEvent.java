@@ -10,7 +10,7 @@ import io.flaredb.kv.apply.KvChange;
  */
 public record HistoryEvent(KvChange change, int ordinal, boolean lastOfEntry) {
     /** The approximate heap size of an event and its change, without the key and the value. */
-    private static final int OVERHEAD_BYTES = 160;
+    private static final long OVERHEAD_BYTES = 160;
 
     /** Returns the position from which a watcher receives this event. */
     public HistoryPosition before() {

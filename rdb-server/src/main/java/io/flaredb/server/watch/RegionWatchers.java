@@ -10,7 +10,6 @@ import java.util.ArrayList;
 import java.util.IdentityHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
@@ -28,7 +27,7 @@ final class RegionWatchers {
     private final Set<Watcher> watchers = new LinkedHashSet<>();
     private final RangeIndex<Watcher> index = new RangeIndex<>();
     private final List<Waiter> waiters = new ArrayList<>();
-    private Map<HistoryEvent, RegionEvent> encoded = new IdentityHashMap<>();
+    private IdentityHashMap<HistoryEvent, RegionEvent> encoded = new IdentityHashMap<>();
     private long versionBase;
     private HistoryPosition dispatched;
 

@@ -35,8 +35,9 @@ class RangeIndexTest {
             index.forEachContaining(key, found::add);
             assertThat(found.stream().sorted().toList())
                     .isEqualTo(
-                            model.keySet().stream()
-                                    .filter(each -> model.get(each).contains(key))
+                            model.entrySet().stream()
+                                    .filter(each -> each.getValue().contains(key))
+                                    .map(Map.Entry::getKey)
                                     .sorted()
                                     .toList());
         }

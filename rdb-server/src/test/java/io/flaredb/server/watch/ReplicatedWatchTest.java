@@ -60,7 +60,7 @@ class ReplicatedWatchTest {
             assertThat(live.ending()).isEqualTo("complete");
             RecordingWatch resumed =
                     watch(second, range(second, "", "").setPosition(after(events.getFirst())));
-            resumed.established();
+            resumed.buffering().established();
             assertThat(resumed.events(4)).isEqualTo(events.subList(1, 5));
             write(second, put("a"));
             assertThat(describe(resumed.events(1))).containsExactly("put a@4");

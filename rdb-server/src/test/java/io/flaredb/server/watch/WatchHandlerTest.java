@@ -5,7 +5,6 @@ import static io.flaredb.server.watch.WatchFixture.describe;
 import static io.flaredb.server.watch.WatchFixture.put;
 import static io.flaredb.server.watch.WatchFixture.range;
 import static io.flaredb.server.watch.WatchFixture.region;
-import static io.flaredb.server.watch.WatchFixture.watch;
 import static io.flaredb.server.watch.WatchFixture.write;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
@@ -60,6 +59,7 @@ class WatchHandlerTest {
     private final FakePdClient pd = FakePdClient.ofRange(ByteString.EMPTY, bytes("z"));
     private final SimpleMeterRegistry meters = new SimpleMeterRegistry();
     private final AccessControl access = AccessControl.enabled(Set.of(), System::currentTimeMillis);
+    private final List<RecordingWatch> opened = new ArrayList<>();
     @TempDir Path dir;
     private StoreNode node;
 
@@ -85,6 +85,7 @@ class WatchHandlerTest {
 
     @AfterEach
     void stop() {
+        opened.forEach(RecordingWatch::close); // a shutdown would wait for them
         node.close();
     }
 
@@ -96,8 +97,17 @@ class WatchHandlerTest {
         return range(node, "", "z");
     }
 
+    private RecordingWatch watch(WatchRegionRequest.Builder request) {
+        return watch(request, CallerIdentity.EMBEDDED);
+    }
+
+    private RecordingWatch watch(WatchRegionRequest.Builder request, CallerIdentity caller) {
+        opened.add(new RecordingWatch(node, request, caller));
+        return opened.getLast();
+    }
+
     private RecordingWatch established(WatchRegionRequest.Builder request) {
-        RecordingWatch watch = watch(node, request);
+        RecordingWatch watch = watch(request);
         watch.established();
         return watch;
     }
@@ -245,7 +255,7 @@ class WatchHandlerTest {
     @Test
     void initialStateOfAnEmptyRangeCompletes() {
         start(LIMITS);
-        RecordingWatch watch = watch(node, all().setInitialState(true));
+        RecordingWatch watch = watch(all().setInitialState(true));
 
         assertThat(watch.established().hasScanKey()).isTrue();
         assertThat(watch.next().getPosition().hasScanKey()).isFalse();
@@ -274,7 +284,7 @@ class WatchHandlerTest {
         start(LIMITS.withMaxWatches(10_000));
         List<RecordingWatch> watches =
                 IntStream.range(0, 10_000)
-                        .mapToObj(i -> watch(node, range(node, "k" + i, "k" + i + "\0")))
+                        .mapToObj(i -> watch(range(node, "k" + i, "k" + i + "\0")))
                         .toList();
         watches.forEach(RecordingWatch::established);
 
@@ -301,7 +311,7 @@ class WatchHandlerTest {
         Random random = new Random(~seed);
         Map<String, Long> state = new TreeMap<>();
 
-        RecordingWatch watch = watch(node, all().setInitialState(true));
+        RecordingWatch watch = watch(all().setInitialState(true));
         WatchPosition position = watch.established();
         try {
             while (!state.containsKey("end")) {
@@ -317,7 +327,7 @@ class WatchHandlerTest {
                 }
                 if (reconnects) {
                     watch.close();
-                    watch = watch(node, all().setPosition(position));
+                    watch = watch(all().setPosition(position));
                     position = watch.established();
                 } else {
                     position = response.getPosition();
@@ -397,26 +407,26 @@ class WatchHandlerTest {
     @Test
     void positionFromTheFutureOrFromBeforeARecoveryIsAGap() {
         start(LIMITS);
-        RecordingWatch live = watch(node, all());
+        RecordingWatch live = watch(all());
         WatchPosition position = live.established();
         for (long index : new long[] {0, position.getLogIndex() + 1, -1}) {
             var request = all().setPosition(position.toBuilder().setLogIndex(index));
-            assertThat(watch(node, request).next().getHistoryLost()).isTrue();
+            assertThat(watch(request).next().getHistoryLost()).isTrue();
         }
 
         region(node).propose(new RaftCommand.RaiseVersionBase(1_000)).join();
 
         assertThat(live.next().getHistoryLost()).isTrue();
-        WatchPosition current = watch(node, all()).established();
+        WatchPosition current = watch(all()).established();
         var oldBase = all().setPosition(current.toBuilder().setVersionBase(0));
-        assertThat(watch(node, oldBase).next().getHistoryLost()).isTrue();
+        assertThat(watch(oldBase).next().getHistoryLost()).isTrue();
     }
 
     /** Scenario 15. */
     @Test
     void restartContinuesACurrentWatcherAndReportsAGapToAnOlderPosition() {
         start(LIMITS);
-        RecordingWatch watch = watch(node, all()).buffering();
+        RecordingWatch watch = watch(all()).buffering();
         WatchPosition old = watch.established();
         write(node, put("a"), put("other"));
 
@@ -430,20 +440,20 @@ class WatchHandlerTest {
         RecordingWatch resumed =
                 established(all().setPosition(last.get(last.size() - 2).getPosition()));
         assertThat(describe(resumed.events(1))).containsExactly("put a@2");
-        assertThat(watch(node, all().setPosition(old)).next().getHistoryLost()).isTrue();
+        assertThat(watch(all().setPosition(old)).next().getHistoryLost()).isTrue();
     }
 
     @Test
     void invalidRequestsChangeNothing() {
         startWithoutFeature(LIMITS);
 
-        assertThat(watch(node, range(node, "b", "a")).ending())
+        assertThat(watch(range(node, "b", "a")).ending())
                 .startsWith("INVALID_ARGUMENT: the range from");
-        assertThat(watch(node, range(node, "a".repeat(5_000), "b")).ending())
+        assertThat(watch(range(node, "a".repeat(5_000), "b")).ending())
                 .isEqualTo("INVALID_ARGUMENT: start_key is 5000 bytes; the maximum is 4097");
-        assertThat(watch(node, range(node, "a", "")).next().getRegionError().hasKeyNotInRegion())
+        assertThat(watch(range(node, "a", "")).next().getRegionError().hasKeyNotInRegion())
                 .isTrue();
-        assertThat(watch(node, all()).ending()).startsWith("FAILED_PRECONDITION: cannot use");
+        assertThat(watch(all()).ending()).startsWith("FAILED_PRECONDITION: cannot use");
         assertThat(node.engine().applyState(region(node).id()).isWatched()).isFalse();
         assertThat(gauge("streams")).isZero();
     }
@@ -485,7 +495,7 @@ class WatchHandlerTest {
     private RecordingWatch watchAs(String user) {
         WatchRegionRequest.Builder request = range(node, "a", "b");
         request.getContextBuilder().setOnBehalfOf(user);
-        return new RecordingWatch(node, request, CallerIdentity.NODE);
+        return watch(request, CallerIdentity.NODE);
     }
 
     private static AccessPolicy policy(long revision, String readablePrefix) {
