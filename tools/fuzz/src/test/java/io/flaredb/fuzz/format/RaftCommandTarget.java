@@ -72,6 +72,10 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
                                         new CasStep.Put(key, value, ttl),
                                         new CasStep.Swap(value, 0, value, ttl))),
                         new Command.RejectEndedLease(lease),
+                        new Command.GrantLease(0, 9, 1, 2, "user"),
+                        new Command.RenewLeases(List.of(lease), "user"),
+                        new Command.RevokeLease(lease, null),
+                        new Command.ExpireLeases(List.of(lease)),
                         new Command.CasBatch(
                                 List.of(
                                         new CasStep.Swap(key, 0, value),
