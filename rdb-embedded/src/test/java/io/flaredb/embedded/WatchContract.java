@@ -180,6 +180,22 @@ abstract class WatchContract {
         assertEveryCursorResumes(original.next(5));
     }
 
+    @Test
+    void cursorOfTheLastInitialEventReplaysTheChangesOfGreaterKeys() throws Exception {
+        KeyRange range = KeyRange.startingWith(utf8("h"));
+        put("h1", "0");
+        WatchRecorder original = new WatchRecorder();
+        watches.add(db.watches().watch(range, INITIAL, original));
+        WatchCursor cursor = original.next().cursor();
+        db.cas().delete(utf8("h2"), put("h2", "1"));
+        put("h3", "1");
+
+        WatchRecorder resumed = new WatchRecorder();
+        watches.add(db.watches().watch(range, from(cursor), resumed));
+
+        assertThat(resumed.take(2)).containsExactly("synced", "put h2=1");
+    }
+
     private void assertEveryCursorResumes(List<WatchEvent> events) throws Exception {
         for (int i = 0; i < events.size(); i++) {
             List<String> remaining = describe(events.subList(i + 1, events.size()));

@@ -11,6 +11,7 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.metrics.MicrometerMetrics;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
@@ -20,6 +21,8 @@ import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;
 import io.flaredb.server.watch.WatchLimits;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -41,6 +44,7 @@ class WatchResumeTest {
 
     @TempDir Path directory;
     private final Deque<AutoCloseable> resources = new ArrayDeque<>();
+    private final MeterRegistry meters = new SimpleMeterRegistry();
     private final WatchRecorder recorder = new WatchRecorder();
 
     @AfterEach
@@ -135,6 +139,10 @@ class WatchResumeTest {
 
         assertThat(recorder.take(1)).containsExactly("put k=2");
         assertThat(recorder.reconnected).isDone();
+        assertThat(meters.get("flaredb.client.watches").gauge().value()).isOne();
+        assertThat(meters.get("flaredb.client.watch.events").counter().count()).isEqualTo(2);
+        assertThat(meters.get("flaredb.client.watch.resyncs").counter().count()).isZero();
+        assertThat(meters.get("flaredb.client.watch.disconnects").counter().count()).isPositive();
     }
 
     @Test
@@ -165,7 +173,9 @@ class WatchResumeTest {
                                 _ -> {}));
         relay.forwardTo(store.addresses().listen());
         store.join();
-        connect(pd).watches().watch(KEY, recorder);
+        FlareDbOptions measured =
+                FlareDbContract.OPTIONS.withMetrics(new MicrometerMetrics(meters));
+        own(FlareDb.connect(pd.toString(), measured)).watches().watch(KEY, recorder);
         connect(pd).cas().put(KEY, utf8("1"));
         assertThat(recorder.take(1)).containsExactly("put k=1");
         return connect(pd);

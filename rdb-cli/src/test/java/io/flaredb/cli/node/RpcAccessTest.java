@@ -36,6 +36,7 @@ import io.flaredb.proto.kv.CasOperation;
 import io.flaredb.proto.kv.CasPutRequest;
 import io.flaredb.proto.kv.ExpiryChange;
 import io.flaredb.proto.kv.FlareKvGrpc;
+import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.KeyValue;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.LeaseGetRequest;
@@ -48,6 +49,7 @@ import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
+import io.flaredb.proto.kv.WatchRequest;
 import io.flaredb.proto.node.ClusterInitGrpc;
 import io.flaredb.proto.node.InitClusterRequest;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
@@ -436,6 +438,25 @@ class RpcAccessTest {
             commands.write(gets.build());
             assertThat(readTwoCodes(commands)).containsExactly(UNAUTHENTICATED, UNAUTHENTICATED);
             commands.cancel("done", null);
+        }
+    }
+
+    @Test
+    void everyNodeForwardsAWatchWithThePermissionsOfItsUser() {
+        for (int node = 0; node < nodes.size(); node++) {
+            String token = createToken("alice", 0);
+            var stub =
+                    FlareWatchGrpc.newBlockingStub(withToken(connect(node, ca.anonymous()), token));
+            var request = WatchRequest.newBuilder().setStartKey(copyFromUtf8("app/"));
+            assertThatThrownBy(stub.watch(request.build())::next)
+                    .hasMessageContainingAll("PERMISSION_DENIED", "alice");
+            var responses = stub.watch(request.setEndKey(copyFromUtf8("app0")).build());
+            assertThat(responses.next().getCursor()).isNotEmpty();
+
+            revoke(token);
+
+            assertThatThrownBy(() -> responses.forEachRemaining(_ -> {}))
+                    .hasMessageContaining("revoked");
         }
     }
 

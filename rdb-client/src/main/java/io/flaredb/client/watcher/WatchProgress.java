@@ -109,22 +109,30 @@ final class WatchProgress {
         int index = indexOf(start);
         SubrangeState before = subranges.get(index);
         Bytes scanFrom = before.scanFrom();
-        for (RegionEvent event : response.getEventsList()) {
+        WatchPosition end = response.getPosition();
+        for (int i = 0; i < response.getEventsCount(); i++) {
+            RegionEvent event = response.getEvents(i);
             Bytes key = toBytes(event.getKey());
             if (event.getInitial()) {
-                scanFrom = key.next();
+                // The last key ends the scan, so its cursor replays the changes of all keys.
+                boolean endsScan =
+                        i == response.getEventsCount() - 1
+                                && !end.hasScanKey()
+                                && end.getLogIndex() == event.getLogIndex()
+                                && end.getOrdinal() == event.getOrdinal();
+                scanFrom = endsScan ? null : key.next();
             }
             SubrangeState after =
                     new SubrangeState(
                             before.range(),
                             before.regionId(),
-                            response.getPosition().getVersionBase(),
+                            end.getVersionBase(),
                             event.getLogIndex(),
                             event.getOrdinal(),
                             scanFrom);
             events.accept(toEvent(event, key, cursorWith(index, after)));
         }
-        moveTo(start, before.regionId(), response.getPosition());
+        moveTo(start, before.regionId(), end);
         if (syncPending && subranges.stream().allMatch(each -> each.scanFrom() == null)) {
             syncPending = false;
             events.accept(new WatchEvent.Synced(cursor()));
