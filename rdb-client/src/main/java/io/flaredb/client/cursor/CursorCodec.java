@@ -119,7 +119,7 @@ public final class CursorCodec {
             Bytes scanFrom = subrange.scanFrom();
             if (range.isEmpty()
                     || (i > 0 && start.isEmpty())
-                    || !(subrange.hasPosition() || start.equals(scanFrom))
+                    || !(subrange.hasPosition() || subrange.isUnscanned())
                     || (scanFrom != null && !(syncPending && range.contains(scanFrom)))) {
                 throw malformed("its key ranges are inconsistent");
             }

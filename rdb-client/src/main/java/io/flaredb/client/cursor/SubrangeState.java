@@ -29,6 +29,11 @@ public record SubrangeState(
         return regionId != 0;
     }
 
+    /** Returns whether a scan is in progress that has not delivered a key yet. */
+    public boolean isUnscanned() {
+        return scanFrom != null && scanFrom.equals(range.startInclusive());
+    }
+
     /** Returns the state of a part of the range. Its scan key is within that part, or null. */
     public SubrangeState narrowedTo(KeyRange part) {
         Bytes partScanFrom = null;

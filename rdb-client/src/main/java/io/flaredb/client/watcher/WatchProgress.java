@@ -145,7 +145,7 @@ final class WatchProgress {
         SubrangeState lost = subranges.get(index);
         subranges = replaced(subranges, index, SubrangeState.unpositioned(lost.range(), true));
         syncPending = true;
-        if (!start.equals(lost.scanFrom())) { // otherwise the application has nothing to discard
+        if (!lost.isUnscanned()) { // otherwise the application has nothing to discard
             events.accept(new WatchEvent.Resync(lost.range(), cursor()));
         }
     }
