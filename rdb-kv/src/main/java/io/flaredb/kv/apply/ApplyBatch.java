@@ -40,7 +40,6 @@ public final class ApplyBatch implements AutoCloseable {
     private @Nullable SessionDelta delta; // null until a command uses a session
     private long index;
     private long position;
-    private boolean stamped;
     private boolean committed;
 
     ApplyBatch(
@@ -115,7 +114,6 @@ public final class ApplyBatch implements AutoCloseable {
     /** Applies a timestamp. The region time never decreases. */
     void advanceRegionTime(long regionTimeMillis) {
         storage.raise(RegionVariable.REGION_TIME, regionTimeMillis);
-        stamped = true;
     }
 
     /** Executes {@link RaftCommand.Expire}. */
@@ -194,10 +192,6 @@ public final class ApplyBatch implements AutoCloseable {
     }
 
     private void notifyExpiryObservers() {
-        if (stamped) {
-            long regionTimeMillis = storage.variable(RegionVariable.REGION_TIME);
-            expiryObservers.forEach(each -> each.onRegionTime(regionTimeMillis));
-        }
         List<ExpiryUpdate> updates = storage.expiryUpdates();
         if (!updates.isEmpty()) {
             expiryObservers.forEach(each -> each.onExpiryUpdates(updates));

@@ -5,20 +5,13 @@ import io.flaredb.storage.cas.ExpiryUpdate;
 import java.util.List;
 
 /**
- * Receives the timestamps, the lease changes and the changes to the expiry index that a {@link
- * KvStateMachine} applies, in log order, on every replica.
+ * Receives the lease changes and the changes to the expiry index that a {@link KvStateMachine}
+ * applies, in log order, on every replica.
  *
  * <p>The methods are called on the apply thread, after a batch is visible to readers and before its
  * results are returned. They must not block. Data that arrives in a snapshot is not reported.
  */
 public interface ExpiryObserver {
-    /**
-     * Reports that the batch contained a timestamp. Called before {@link #onExpiryUpdates}.
-     *
-     * @param regionTimeMillis the region time after the batch
-     */
-    default void onRegionTime(long regionTimeMillis) {}
-
     /**
      * Reports the changes of one batch, in order.
      *

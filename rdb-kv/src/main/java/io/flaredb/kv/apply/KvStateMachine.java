@@ -98,7 +98,7 @@ public final class KvStateMachine {
         return range;
     }
 
-    /** Reports the timestamps and expiry changes of later batches to an observer. Any thread. */
+    /** Reports the lease and expiry changes of later batches to an observer. Any thread. */
     public void addExpiryObserver(ExpiryObserver expiryObserver) {
         expiryObservers.add(expiryObserver);
     }

@@ -62,7 +62,6 @@ final class ExpiryModelTest extends StateMachineFixture {
     // The state that the observers have reported.
     private final Map<Bytes, KeyExpiry> observedExpiries = new TreeMap<>();
     private final List<KvChange> observedEvents = new ArrayList<>();
-    private long observedTime;
 
     @Test
     void matchesTheModelOnEveryReplica(@TempDir Path followerDirs) {
@@ -132,7 +131,6 @@ final class ExpiryModelTest extends StateMachineFixture {
                                 .map(each -> new ExpiryEntry(each.getKey(), each.getValue()))
                                 .toList());
         assertThat(engine.applyState(REGION).regionTimeMillis()).isEqualTo(regionTime);
-        assertThat(observedTime).isEqualTo(regionTime);
         assertThat(observedExpiries).isEqualTo(expiries);
         assertThat(observedEvents).isEqualTo(expectedEvents);
     }
@@ -284,11 +282,6 @@ final class ExpiryModelTest extends StateMachineFixture {
 
     /** Maintains a copy of the index from the reported updates alone. */
     private final class IndexMirror implements ExpiryObserver {
-        @Override
-        public void onRegionTime(long regionTimeMillis) {
-            observedTime = regionTimeMillis;
-        }
-
         @Override
         public void onExpiryUpdates(List<ExpiryUpdate> updates) {
             for (ExpiryUpdate update : updates) {
