@@ -11,6 +11,7 @@ import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.VersionedValue;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.coordination.RecipeClient;
 import io.flaredb.client.lease.LeaseId;
@@ -110,12 +111,7 @@ class RemoteRecipeTest extends RecipeContract {
         try (Timer timer = new Timer("slow-contender");
                 ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
             RecipeClient slow =
-                    new RecipeClient(
-                            client.cas().async(),
-                            client.leases().async(),
-                            new GatedWatches(client.watches().async(), gate),
-                            timer,
-                            FlareDbContract.OPTIONS);
+                    recipes(client, new GatedWatches(client.watches().async(), gate), timer);
             HeldLock first = lock(db, name).acquire();
             CompletableFuture<HeldLock> waiter = slow.async().lock(name, LONG_TTL).acquire();
             awaitTrue(() -> keysOf(name).size() == 2);
@@ -144,6 +140,40 @@ class RemoteRecipeTest extends RecipeContract {
             }
             for (Future<?> contender : fast) {
                 result(contender);
+            }
+            slow.close();
+        }
+    }
+
+    @Test
+    void ignoresADelayedHandoffToALeaseThatHasEnded() throws Exception {
+        Bytes name = utf8("delayed");
+        CompletableFuture<Void> gate = new CompletableFuture<>();
+        FlareDb client = otherClient();
+        try (Timer timer = new Timer("delayed-contender")) {
+            GatedWatches watches = new GatedWatches(client.watches().async(), gate);
+            RecipeClient slow = recipes(client, watches, timer);
+            db.cas().put(name, utf8("first holder"));
+            CompletableFuture<HeldLock> waiter = slow.async().lock(name, LONG_TTL).acquire();
+            long secondToken;
+            try {
+                awaitTrue(() -> keysOf(name).size() == 2 && gate.getNumberOfDependents() > 0);
+                VersionedValue queued = db.cas().get(keysOf(name).get(1)).orElseThrow();
+                LeaseId lease = queued.lease().orElseThrow();
+                db.cas().put(name, queued.value(), Expiry.lease(lease)); // a handoff
+                secondToken = db.cas().put(name, utf8("second holder"), Expiry.none());
+                client.leases().revoke(lease);
+                awaitTrue(() -> keysOf(name).size() == 2);
+                // The waiter then has the response to its write before it sees the old handoff.
+                result(client.cas().async().put(utf8("barrier"), Bytes.EMPTY));
+            } finally {
+                gate.complete(null);
+            }
+
+            db.cas().delete(name, secondToken);
+
+            try (HeldLock held = result(waiter)) {
+                assertThat(held.token()).isGreaterThan(secondToken);
             }
             slow.close();
         }
@@ -205,6 +235,15 @@ class RemoteRecipeTest extends RecipeContract {
         assertThat(held.isHeld()).isTrue();
         held.close();
         result(waiter).close();
+    }
+
+    private static RecipeClient recipes(FlareDb client, AsyncWatches watches, Timer timer) {
+        return new RecipeClient(
+                client.cas().async(),
+                client.leases().async(),
+                watches,
+                timer,
+                FlareDbContract.OPTIONS);
     }
 
     /** Holds back all events until a future completes. */

@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.cli.command.ClientCommand;
 import io.flaredb.cli.command.Converters;
 import io.flaredb.cli.command.InterruptOnShutdown;
+import io.flaredb.cli.command.TtlConverter;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
@@ -33,7 +34,7 @@ abstract class ContenderCommand extends ClientCommand {
     @Option(
             names = "--ttl",
             paramLabel = "DURATION",
-            converter = Ttl.class,
+            converter = TtlConverter.OfLease.class,
             description =
                     "How long NAME stays taken if this process crashes or loses its connection."
                             + " Default: 10s.")
@@ -95,12 +96,6 @@ abstract class ContenderCommand extends ClientCommand {
             throw e.getCause() instanceof RuntimeException cause
                     ? cause
                     : new IllegalStateException(e.getCause());
-        }
-    }
-
-    static final class Ttl extends Converters.Durations {
-        Ttl() {
-            super(Duration.ofSeconds(1), Duration.ofDays(1), "1s and 1440m");
         }
     }
 

@@ -6,7 +6,6 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
-import io.flaredb.client.coordination.LockRequest.Claim;
 import io.flaredb.client.recipe.AsyncDistributedLock;
 import io.flaredb.client.recipe.AsyncElection;
 import io.flaredb.client.recipe.AsyncRecipes;
@@ -22,12 +21,12 @@ import io.flaredb.client.watch.WatchOptions;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** Implements {@link AsyncRecipes} for both remote and embedded backends. Thread-safe. */
 final class AsyncRecipeClient implements AsyncRecipes {
@@ -57,19 +56,14 @@ final class AsyncRecipeClient implements AsyncRecipes {
         return new AsyncDistributedLock() {
             @Override
             public CompletableFuture<HeldLock> acquire() {
-                return request(keys, ttl, uniqueClaim(), LockRequest.NO_TIMEOUT, Optional::get);
+                return request(keys, ttl, null, LockRequest.NO_TIMEOUT, Optional::get);
             }
 
             @Override
             public CompletableFuture<Optional<HeldLock>> tryAcquire(Duration timeout) {
-                return request(
-                        keys, ttl, uniqueClaim(), toNanos(timeout), held -> held.map(hold -> hold));
+                return request(keys, ttl, null, toNanos(timeout), held -> held.map(hold -> hold));
             }
         };
-    }
-
-    private static Claim uniqueClaim() {
-        return new Claim(Bytes.utf8(UUID.randomUUID().toString()), true);
     }
 
     @Override
@@ -80,7 +74,11 @@ final class AsyncRecipeClient implements AsyncRecipes {
             @Override
             public CompletableFuture<Leadership> campaign(Bytes value) {
                 return request(
-                        keys, ttl, new Claim(value, false), LockRequest.NO_TIMEOUT, Optional::get);
+                        keys,
+                        ttl,
+                        Objects.requireNonNull(value, "value"),
+                        LockRequest.NO_TIMEOUT,
+                        Optional::get);
             }
 
             @Override
@@ -89,7 +87,7 @@ final class AsyncRecipeClient implements AsyncRecipes {
                 return request(
                         keys,
                         ttl,
-                        new Claim(value, false),
+                        Objects.requireNonNull(value, "value"),
                         toNanos(timeout),
                         held -> held.map(hold -> hold));
             }
@@ -129,14 +127,14 @@ final class AsyncRecipeClient implements AsyncRecipes {
     private <T> CompletableFuture<T> request(
             LockKeys keys,
             Duration ttl,
-            Claim claim,
+            @Nullable Bytes published,
             long timeoutNanos,
             Function<Optional<LockHold>, T> mapper) {
-        String problem = SizeLimits.valueProblem(claim.value().size());
+        String problem = published == null ? null : SizeLimits.valueProblem(published.size());
         if (problem != null) {
             return CompletableFuture.failedFuture(new InvalidRequestException(problem));
         }
-        LockRequest request = new LockRequest(locks, keys, ttl, claim, timeoutNanos);
+        LockRequest request = new LockRequest(locks, keys, ttl, published, timeoutNanos);
         CompletableFuture<T> result =
                 deliver(request.start(), mapper, held -> held.ifPresent(LockHold::release));
         result.whenComplete((value, error) -> request.cancel());

@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -45,13 +46,13 @@ final class LockRequest implements LockManager.Contender {
     /** The timeout of a request that waits without a limit. */
     static final long NO_TIMEOUT = Long.MAX_VALUE;
 
-    /** The value of the holder's key. A unique value identifies this request. */
-    record Claim(Bytes value, boolean unique) {}
-
     private final LockManager manager;
     private final LockKeys keys;
     private final Duration ttl;
-    private final Claim claim;
+
+    /** The value that a candidate publishes, or null for a lock. */
+    private final @Nullable Bytes published;
+
     private final long timeoutNanos;
     private final CompletableFuture<Optional<LockHold>> result = new CompletableFuture<>();
     private final Backoff backoff =
@@ -59,6 +60,7 @@ final class LockRequest implements LockManager.Contender {
 
     private @Nullable PooledLease lease;
     private @Nullable Bytes waiterKey;
+    private Bytes waiterValue = Bytes.EMPTY;
     private long waiterVersion;
     private Delay timeout = Delay.none();
     private Delay retry = Delay.none();
@@ -78,11 +80,16 @@ final class LockRequest implements LockManager.Contender {
     /** The failure that has kept the request from joining the queue, if any. */
     private @Nullable Throwable outage;
 
-    LockRequest(LockManager manager, LockKeys keys, Duration ttl, Claim claim, long timeoutNanos) {
+    LockRequest(
+            LockManager manager,
+            LockKeys keys,
+            Duration ttl,
+            @Nullable Bytes published,
+            long timeoutNanos) {
         this.manager = manager;
         this.keys = keys;
         this.ttl = ttl;
-        this.claim = claim;
+        this.published = published;
         this.timeoutNanos = timeoutNanos;
         this.timedOut = timeoutNanos <= 0;
     }
@@ -178,7 +185,7 @@ final class LockRequest implements LockManager.Contender {
 
     private void createHolderKey() {
         send(
-                manager.cas.put(keys.name(), 0, claim.value(), attachment()),
+                manager.cas.put(keys.name(), 0, newValue(), attachment()),
                 outcome -> {
                     if (outcome instanceof CasResult.Swapped created) {
                         acquired(created.version());
@@ -198,15 +205,16 @@ final class LockRequest implements LockManager.Contender {
         Bytes key = keys.waiterKey(ticket + 1, lease().id());
         // The events for the key can arrive before the response.
         waiterKey = key;
+        waiterValue = newValue();
         mustVerify = false;
         viewIsStale = false;
-        send(manager.cas.put(key, claim.value(), attachment()), version -> waiterVersion = version);
+        send(manager.cas.put(key, waiterValue, attachment()), version -> waiterVersion = version);
     }
 
     private void awaitLock(Bytes key) {
         LockQueue queue = manager.subscribe(keys, this);
         VersionedValue holder = queue.holder();
-        if (holder != null && claim.unique() && holder.value().equals(claim.value())) {
+        if (holder != null && published == null && holder.value().equals(waiterValue)) {
             acquired(holder.version());
         } else if (mustVerify) {
             verify(key);
@@ -223,7 +231,7 @@ final class LockRequest implements LockManager.Contender {
         send(
                 manager.cas.batch(
                         List.of(
-                                CasOperation.swap(keys.name(), 0, claim.value(), attachment()),
+                                CasOperation.swap(keys.name(), 0, waiterValue, attachment()),
                                 CasOperation.delete(key, version))),
                 outcome -> {
                     if (outcome instanceof CasBatchResult.Swapped swapped) {
@@ -372,6 +380,14 @@ final class LockRequest implements LockManager.Contender {
         }
         lease = null;
         waiterKey = null;
+    }
+
+    /**
+     * Returns the value for a new key. A lock's value is unique to that key, so the view proves a
+     * handoff without a read. A delayed handoff to an earlier waiter key does not match.
+     */
+    private Bytes newValue() {
+        return published != null ? published : Bytes.utf8(UUID.randomUUID().toString());
     }
 
     private PooledLease lease() {

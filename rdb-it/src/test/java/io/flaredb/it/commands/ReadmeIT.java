@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -59,16 +60,36 @@ class ReadmeIT {
         }
     }
 
-    @ParameterizedTest
-    @ValueSource(strings = {README, "docs/how-to/recipes.md"})
-    void javaExamplePrintsDocumentedOutput(String document) throws IOException {
-        List<Block> blocks = blocks(document);
+    @Test
+    void javaExamplePrintsDocumentedOutput() throws IOException {
+        List<Block> blocks = blocks(README);
         int program = indexOfJava(blocks);
-        String expected = blocks.get(program + 1).text();
+        assertPrints(blocks.get(program).text(), blocks.get(program + 1).text());
+    }
+
+    /** The first Java block is a template. Each later one is an example, followed by its output. */
+    @Test
+    void recipesPrintDocumentedOutput() throws IOException {
+        List<Block> blocks = blocks("docs/how-to/recipes.md");
+        int template = indexOfJava(blocks);
+        StringBuilder examples = new StringBuilder();
+        StringBuilder expected = new StringBuilder();
+        for (int i = template + 1; i < blocks.size(); i++) {
+            if (blocks.get(i).language().equals("java")) {
+                examples.append("{\n").append(blocks.get(i).text()).append("}\n");
+                expected.append(blocks.get(i + 1).text());
+            }
+        }
+        assertThat(expected).isNotEmpty();
+        assertPrints(
+                blocks.get(template).text().replace("// the example", examples),
+                expected.toString());
+    }
+
+    private void assertPrints(String program, String expected) throws IOException {
         try (SingleNodeCluster cluster = SingleNodeCluster.started(directory)) {
             Path source = directory.resolve("Example.java");
-            Files.writeString(
-                    source, blocks.get(program).text().replace(DEFAULT_PD, cluster.pdAddress()));
+            Files.writeString(source, program.replace(DEFAULT_PD, cluster.pdAddress()));
             ProcessResult finished =
                     FlareProcess.start(Installation.program(source.toString()), Map.of())
                             .awaitExit();

@@ -1,0 +1,136 @@
+package io.flaredb.it.commands;
+
+import static io.flaredb.bytes.Bytes.utf8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.CasBatchResult;
+import io.flaredb.client.CasOperation;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.recipe.HeldLock;
+import io.flaredb.it.process.FlareProcess;
+import io.flaredb.it.process.FlareProcess.ProcessResult;
+import io.flaredb.it.process.Installation;
+import io.flaredb.it.process.SingleNodeCluster;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Tests how {@code flaredb lock} reacts to signals and to an unreachable store. */
+@Tag("full")
+@SuppressWarnings("NullAway.Init")
+class LockIT {
+    /** Prints its token, the PID of a child and the locale. Reports SIGTERM. */
+    private static final String SCRIPT =
+            "trap 'echo terminated; exit' TERM; sleep 600 &"
+                    + " echo $FLAREDB_FENCING_TOKEN $! $LC_ALL; wait";
+
+    private static SingleNodeCluster cluster;
+    private static FlareDb db;
+
+    @BeforeAll
+    static void start(@TempDir Path directory) {
+        cluster = SingleNodeCluster.started(directory);
+        db = FlareDb.connect(cluster.pdAddress());
+    }
+
+    @AfterAll
+    static void stop() {
+        db.close();
+        cluster.close();
+    }
+
+    @Test
+    void sigtermRemovesAWaiterAndReleasesTheLockOfAHolder() {
+        try (FlareProcess holder = hold("term", "10m");
+                FlareProcess waiter = lock("term", "10m")) {
+            await().atMost(FlareProcess.DEADLINE).until(() -> countKeys("term") == 2);
+
+            assertThat(waiter.terminate().exitCode()).isEqualTo(143);
+            assertThat(countKeys("term")).isOne();
+
+            ProcessResult finished = holder.terminate();
+            assertThat(finished.exitCode()).isEqualTo(143);
+            assertThat(finished.stdout()).contains(" POSIX\n", "terminated");
+            assertThat(countKeys("term")).isZero();
+            awaitExitOfChild(holder);
+        }
+    }
+
+    @Test
+    void commandDoesNotOutliveAKilledHolder() {
+        try (FlareProcess holder = hold("kill", "10m")) {
+            holder.kill();
+            awaitExitOfChild(holder);
+        }
+    }
+
+    @Test
+    void pausedHolderIsFencedAndStopsItsCommandWhenItResumes() throws Exception {
+        try (FlareProcess holder = hold("pause", "4s")) {
+            holder.pause();
+            try (HeldLock next = db.recipes().lock(utf8("pause")).acquire()) {
+                long token = field(holder, 0);
+                assertThat(next.token()).isGreaterThan(token);
+                assertThat(db.cas().batch(List.of(CasOperation.check(utf8("pause"), token))))
+                        .isInstanceOf(CasBatchResult.Conflict.class);
+
+                holder.resume();
+
+                assertThat(holder.awaitExit().exitCode()).isEqualTo(8);
+                awaitExitOfChild(holder);
+                assertThat(db.cas().batch(List.of(next.guard())))
+                        .isInstanceOf(CasBatchResult.Swapped.class);
+            }
+        }
+    }
+
+    @Test
+    void terminatesTheCommandWhenRenewalsFail() {
+        try (FlareProcess holder = hold("outage", "4s")) {
+            cluster.server().pause();
+            try {
+                ProcessResult finished = holder.awaitExit();
+                assertThat(finished.exitCode()).isEqualTo(8);
+                assertThat(finished.errorLine()).contains("could not be renewed");
+                awaitExitOfChild(holder);
+            } finally {
+                cluster.server().resume();
+            }
+        }
+    }
+
+    private static FlareProcess lock(String name, String ttl) {
+        return FlareProcess.start(
+                Installation.flaredb("lock", name, "--ttl", ttl, "--", "sh", "-c", SCRIPT),
+                Map.of("FLAREDB_PD", cluster.pdAddress(), "LC_ALL", "POSIX"));
+    }
+
+    private static FlareProcess hold(String name, String ttl) {
+        FlareProcess holder = lock(name, ttl);
+        await().atMost(FlareProcess.DEADLINE).until(() -> holder.stdoutLines() > 0);
+        return holder;
+    }
+
+    private static long field(FlareProcess holder, int index) {
+        return Long.parseLong(holder.stdout().split(" ")[index]);
+    }
+
+    private static long countKeys(String name) {
+        return db.cas().count(KeyRange.startingWith(utf8(name)));
+    }
+
+    /** A zombie has no command either. */
+    private static void awaitExitOfChild(FlareProcess holder) {
+        long pid = field(holder, 1);
+        await().atMost(Duration.ofSeconds(30))
+                .until(() -> ProcessHandle.of(pid).flatMap(it -> it.info().command()).isEmpty());
+    }
+}
