@@ -25,6 +25,8 @@ public final class Logging {
                     "io.flaredb.shaded.jraft",
                     // Warns about each rejected request, although the client receives the error.
                     "io.grpc.netty.shaded.io.grpc.netty.NettyServerStream",
+                    // Warns about each watch that its client cancels while events are in flight.
+                    "io.grpc.netty.shaded.io.grpc.netty.NettyServerHandler",
                     // Warns about each failed name lookup, although the caller reports the unknown
                     // host.
                     "io.grpc.internal.ManagedChannelImpl");
