@@ -20,12 +20,14 @@ import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.PrefixCache;
 import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
+import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -100,7 +102,9 @@ class RemoteRecipeTest extends RecipeContract {
         }
     }
 
-    /** The slow contender receives no event until the fast ones can no longer proceed. */
+    /**
+     * The slow contender learns that it has the lock only after the others have tried to get it.
+     */
     @Test
     void fastContendersCannotStarveASlowOne() throws Exception {
         Bytes name = utf8("fair");
@@ -131,7 +135,9 @@ class RemoteRecipeTest extends RecipeContract {
             try {
                 awaitTrue(() -> keysOf(name).size() == 5);
                 first.close();
-                assertThat(lock(db, name).tryAcquire(Duration.ofMillis(200))).isEmpty();
+                Optional<HeldLock> barger = lock(db, name).tryAcquire(Duration.ofMillis(200));
+                barger.ifPresent(HeldLock::close);
+                assertThat(barger).isEmpty();
                 assertThat(acquisitions).hasValue(0);
             } finally {
                 stop.set(true);
@@ -157,7 +163,10 @@ class RemoteRecipeTest extends RecipeContract {
             CompletableFuture<HeldLock> waiter = slow.async().lock(name, LONG_TTL).acquire();
             long secondToken;
             try {
-                awaitTrue(() -> keysOf(name).size() == 2 && gate.getNumberOfDependents() > 0);
+                awaitTrue(() -> {
+                    db.cas().put(name, utf8("first holder")); // until an event reaches the gate
+                    return keysOf(name).size() == 2 && gate.getNumberOfDependents() > 0;
+                });
                 VersionedValue queued = db.cas().get(keysOf(name).get(1)).orElseThrow();
                 LeaseId lease = queued.lease().orElseThrow();
                 db.cas().put(name, queued.value(), Expiry.lease(lease)); // a handoff
@@ -246,7 +255,7 @@ class RemoteRecipeTest extends RecipeContract {
                 FlareDbContract.OPTIONS);
     }
 
-    /** Holds back all events until a future completes. */
+    /** Holds back the first write, and therefore all later events, until a future completes. */
     private record GatedWatches(AsyncWatches watches, CompletableFuture<Void> gate)
             implements AsyncWatches {
         @Override
@@ -256,7 +265,9 @@ class RemoteRecipeTest extends RecipeContract {
                     range,
                     options,
                     event -> {
-                        gate.join();
+                        if (event instanceof WatchEvent.Put put && !put.initial()) {
+                            gate.join();
+                        }
                         listener.onEvent(event);
                     });
         }

@@ -21,7 +21,7 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "lock",
         description = "Run a command while holding a lock.",
-        showEndOfOptionsDelimiterInUsageHelp = true,
+        customSynopsis = "flaredb lock [OPTIONS] NAME -- COMMAND...",
         footer = {
             "%nThe command receives the lock's fencing token in FLAREDB_FENCING_TOKEN, and its exit"
                     + " code is returned. If the lock is lost or cannot be renewed, the command and"

@@ -8,10 +8,9 @@ import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collections;
-import java.util.IdentityHashMap;
+import java.util.HashMap;
 import java.util.List;
-import java.util.Set;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
@@ -30,8 +29,7 @@ final class LeasePool {
     private final AsyncLeases leases;
     private final CoordinationLoop loop;
     private final List<PooledLease> idle = new ArrayList<>();
-    private final Set<CompletableFuture<Void>> revocations =
-            Collections.newSetFromMap(new IdentityHashMap<>());
+    private final Map<LeaseId, CompletableFuture<Void>> revocations = new HashMap<>();
 
     /** A lease with a loss callback that each borrower can replace. */
     static final class PooledLease {
@@ -120,12 +118,12 @@ final class LeasePool {
 
     private void revoke(PooledLease lease, long startNanos) {
         CompletableFuture<Void> revocation = leases.revoke(lease.id());
-        revocations.add(revocation);
+        revocations.put(lease.id(), revocation);
         loop.when(
                 revocation,
-                revoked -> revocations.remove(revocation),
+                revoked -> revocations.remove(lease.id()),
                 error -> {
-                    revocations.remove(revocation);
+                    revocations.remove(lease.id());
                     if (isTransient(error)
                             && System.nanoTime() - startNanos < lease.ttl.toNanos()) {
                         loop.after(REVOKE_RETRY_NANOS, () -> revoke(lease, startNanos));
@@ -145,6 +143,6 @@ final class LeasePool {
             discard(lease);
         }
         idle.clear();
-        return CompletableFuture.allOf(revocations.toArray(CompletableFuture<?>[]::new));
+        return CompletableFuture.allOf(revocations.values().toArray(CompletableFuture<?>[]::new));
     }
 }
