@@ -35,9 +35,10 @@ final class LoadThreads {
 
     private void repeat(String name, double perSecond, Runnable step) {
         Pacer pace = new Pacer(perSecond);
+        pace.await();
         while (!stopped) {
-            pace.await();
             run(name, step);
+            pace.await();
         }
     }
 
