@@ -1,5 +1,6 @@
 package io.flaredb.cli.bench;
 
+import io.flaredb.bench.load.Sleeper;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import java.time.Duration;
@@ -34,7 +35,7 @@ final class BenchRequests {
     /** Waits, unless the duration is negative. */
     static void sleep(Duration duration) {
         try {
-            Thread.sleep(duration);
+            Sleeper.until(System.nanoTime() + duration.toNanos());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new CommandException(ExitCode.FAILED, "interrupted");

@@ -3,7 +3,7 @@ package io.flaredb.bench.load;
 import java.util.concurrent.locks.LockSupport;
 
 /** Interruptible waits with nanosecond resolution. */
-final class Sleeper {
+public final class Sleeper {
     private Sleeper() {}
 
     /**
@@ -11,7 +11,7 @@ final class Sleeper {
      *
      * @throws InterruptedException if the thread is interrupted
      */
-    static void until(long nanos) throws InterruptedException {
+    public static void until(long nanos) throws InterruptedException {
         for (long left = nanos - System.nanoTime(); left > 0; left = nanos - System.nanoTime()) {
             forNanos(left);
         }
