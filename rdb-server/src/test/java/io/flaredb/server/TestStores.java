@@ -58,11 +58,16 @@ public final class TestStores implements AutoCloseable {
 
     /** Starts or restarts a store with its own clock or metrics registry. */
     public StoreNode start(long id, ServerEnvironment environment) {
-        StoreNode node =
-                StoreNode.open(
-                        dir.resolve("store" + id),
-                        OPTIONS.withEnvironment(environment),
-                        failure -> {});
+        return start(id, OPTIONS.withEnvironment(environment));
+    }
+
+    /** Starts or restarts a store that serves reads under a leader lease. */
+    public StoreNode startWithLeaseReads(long id) {
+        return start(id, OPTIONS.withLeaseReads(true));
+    }
+
+    private StoreNode start(long id, StoreOptions options) {
+        StoreNode node = StoreNode.open(dir.resolve("store" + id), options, failure -> {});
         EventLoops loops = new EventLoops();
         RpcServer server =
                 RpcServer.start(

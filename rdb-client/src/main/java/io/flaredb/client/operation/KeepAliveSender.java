@@ -2,7 +2,9 @@ package io.flaredb.client.operation;
 
 import com.google.common.collect.Lists;
 import io.flaredb.bytes.SizeLimits;
+import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.keepalive.LeaseTransport;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.retry.Deadline;
@@ -50,6 +52,13 @@ public final class KeepAliveSender implements LeaseTransport {
                                 new LeaseRequests(kv, deadline)
                                         .keepAlive(ids.stream().map(LeaseId::bytes).toList()))
                 .whenComplete((ttls, error) -> {
+                    if (error != null && ids.size() > 1 && isPermissionDenied(error)) {
+                        // One lease of another user fails the whole request. Bisection isolates it.
+                        int middle = ids.size() / 2;
+                        renewBatch(ids.subList(0, middle), deadline, listener);
+                        renewBatch(ids.subList(middle, ids.size()), deadline, listener);
+                        return;
+                    }
                     for (int i = 0; i < ids.size(); i++) {
                         if (error == null) {
                             listener.onResponse(ids.get(i), ttls.get(i) != 0);
@@ -58,6 +67,11 @@ public final class KeepAliveSender implements LeaseTransport {
                         }
                     }
                 });
+    }
+
+    private static boolean isPermissionDenied(Throwable error) {
+        return Futures.unwrap(error) instanceof AccessDeniedException denied
+                && denied.reason() == AccessDeniedException.Reason.PERMISSION_DENIED;
     }
 
     @Override

@@ -7,6 +7,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.NavigableSet;
 import java.util.TreeMap;
@@ -70,10 +71,12 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
 
     @Override
     public synchronized void removeRange(KeyRange range) {
-        byKey.tailMap(range.startInclusive(), true).values().stream()
-                .takeWhile(item -> range.contains(item.key()))
-                .toList()
-                .forEach(this::remove);
+        // A stream would count all keys after the start of the range, on the apply thread.
+        Map.Entry<Bytes, Item> next;
+        while ((next = byKey.ceilingEntry(range.startInclusive())) != null
+                && range.contains(next.getKey())) {
+            remove(next.getValue());
+        }
     }
 
     /** Adds a deadline that may be outdated, unless the queue has one for the key. */

@@ -206,6 +206,7 @@ public final class LeaseMonitor implements AutoCloseable {
                     }
                     return true;
                 })
+                .copy() // a timeout would otherwise skip the stage that releases the memory
                 .completeOnTimeout(false, MAX_RELEASE_WAIT_MILLIS, TimeUnit.MILLISECONDS);
     }
 

@@ -36,6 +36,7 @@ import org.slf4j.LoggerFactory;
 public final class KvHandler {
     private final KvOperations operations;
     private final ReadHandler reads;
+    private final ReadHandler quorumReads;
     private final WriteHandler writes;
     private final SessionOwners owners;
     private final ReservationHandler reservations;
@@ -64,6 +65,7 @@ public final class KvHandler {
         this.operations =
                 new KvOperations(engine, clusterVersion, readPool.limits().maxResponseBytes());
         this.reads = new ReadHandler(router, readPool, readConsistency, onCorruption);
+        this.quorumReads = new ReadHandler(router, readPool, Consistency.READ_INDEX, onCorruption);
         this.reservations =
                 new ReservationHandler(
                         new KeyReservations(environment.clock(), environment.meterRegistry()),
@@ -146,7 +148,7 @@ public final class KvHandler {
             return;
         }
         switch (operation) {
-            case KvOperation.Read<R> read -> reads.read(target, read, inFlight);
+            case KvOperation.Read<R> read -> readsFor(method).read(target, read, inFlight);
             case KvOperation.Reserve<R> reserve ->
                     reservations.reserve(
                             target, reserve, owners.of(inFlight.context().caller()), inFlight);
@@ -188,6 +190,14 @@ public final class KvHandler {
                     }
                 });
         return outcome;
+    }
+
+    /**
+     * Stores delete the keys of a lease that {@code LeaseGet} does not find, so that read must not
+     * depend on clocks.
+     */
+    private ReadHandler readsFor(KvMethod<?, ?> method) {
+        return method == KvMethod.LEASE_GET ? quorumReads : reads;
     }
 
     private <Q, R> void forward(KvMethod<Q, R> method, Q request, InFlightRequest<R> inFlight) {

@@ -212,6 +212,23 @@ class LeaseMonitorTest {
     }
 
     @Test
+    void releasesThatTimeOutReturnTheirMemory() {
+        CompletableFuture<Void> delayed = new CompletableFuture<>();
+        leases.delivery = delayed;
+        var write = attach(KEY, LEASE);
+        leases.delivery = CompletableFuture.completedFuture(null);
+        // These requests exhaust the largest budget while they wait for the write.
+        var releases = IntStream.range(0, 17_000).mapToObj(_ -> startRelease(LEASE)).toList();
+        releases.forEach(CompletableFuture::join);
+        assertThat(releases.getLast().join().getRegionError().hasServerIsBusy()).isTrue();
+        delayed.complete(null);
+        write.join();
+
+        Bytes longKey = Bytes.utf8("k".repeat(4_000));
+        await().until(() -> attach(longKey, LEASE).join().getVersion() > 0);
+    }
+
+    @Test
     void deletesAKeyThatIsAttachedAfterTheCleanup() {
         leases.ended.add(LEASE);
         release(LEASE);
