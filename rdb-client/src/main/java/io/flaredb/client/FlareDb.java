@@ -96,8 +96,9 @@ public interface FlareDb extends AutoCloseable {
      * Closes all connections, or closes the embedded store after its accepted writes have
      * completed. Idempotent.
      *
-     * <p>Open leases are reported as lost and expire after their TTL. Close them first to delete
-     * their keys immediately.
+     * <p>Closing does not revoke leases, and does not release held locks or leaderships. They are
+     * reported as lost, are no longer renewed, and expire after their TTL. Close them first to
+     * release them and delete their keys immediately.
      *
      * <p>Wait for asynchronous writes before closing. In-flight requests to a cluster fail: writes
      * that may have been sent with {@link OutcomeUnknownException}, and all other requests with

@@ -8,7 +8,20 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.CasOperation;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.cursor.CursorCodec;
+import io.flaredb.client.cursor.CursorState;
+import io.flaredb.client.cursor.SubrangeState;
+import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.client.remote.RemoteBackend;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.transport.ClientIdentity;
+import io.flaredb.client.watch.WatchListener;
+import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.client.watcher.RangeWatcher;
+import io.flaredb.client.watcher.WatchManager;
 import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.WatchEventType;
 import io.flaredb.proto.kv.WatchNotification;
@@ -26,6 +39,10 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
@@ -149,6 +166,37 @@ class WatchRpcTest {
                 "INVALID_ARGUMENT: end_key is 5000 bytes");
     }
 
+    @Test
+    void rejectsACursorWithMoreSubrangesThanRegions() {
+        long clusterId = CursorCodec.decode(firstCursor()).clusterId();
+
+        assertFails(
+                from(forgedCursor(clusterId, 10_000)),
+                "INVALID_ARGUMENT: the cursor does not match the cluster's regions");
+        assertFails(
+                from(forgedCursor(clusterId, 10_001)),
+                "INVALID_ARGUMENT: the cursor is malformed: it covers 10001 regions");
+    }
+
+    private String firstCursor() {
+        return FlareWatchGrpc.newBlockingStub(channel)
+                .withDeadlineAfter(TIMEOUT)
+                .watch(ALL)
+                .next()
+                .getCursor();
+    }
+
+    private static String forgedCursor(long clusterId, int count) {
+        List<SubrangeState> subranges = new ArrayList<>();
+        Bytes start = Bytes.EMPTY;
+        for (int i = 1; i <= count; i++) {
+            Bytes end = i == count ? Bytes.EMPTY : utf8("k" + (100_000 + i));
+            subranges.add(SubrangeState.unpositioned(new KeyRange(start, end), true));
+            start = end;
+        }
+        return CursorCodec.encode(new CursorState(clusterId, true, subranges));
+    }
+
     private void assertFails(WatchRequest request, String message) {
         assertThatThrownBy(() -> watch(request)).hasMessageStartingWith(message);
     }
@@ -162,6 +210,73 @@ class WatchRpcTest {
         connect();
 
         await().atMost(TIMEOUT).ignoreExceptions().until(() -> watch(ALL) != null);
+    }
+
+    @Test
+    void watchersOfTheProxyShareItsThreadsAndABusyWatcherYields() {
+        int keys = 500;
+        db.cas()
+                .batch(
+                        IntStream.range(0, keys)
+                                .mapToObj(i -> CasOperation.put(utf8("a" + i), Bytes.EMPTY))
+                                .toList());
+        CompletableFuture<Void> finished = new CompletableFuture<>();
+        try (var timer = new Timer("test-timer");
+                var backend =
+                        new RemoteBackend(
+                                cluster.placementAddress(),
+                                new ClientIdentity(InsecureChannelCredentials.create(), null),
+                                ClientMetrics.NONE,
+                                timer);
+                var manager =
+                        WatchManager.forNonBlockingListeners(backend, timer, ClientMetrics.NONE)) {
+            // These watchers occupy all threads but one.
+            for (int i = 1; i < Runtime.getRuntime().availableProcessors(); i++) {
+                CompletableFuture<Void> blocked = new CompletableFuture<>();
+                startWatcher(
+                        manager,
+                        _ -> {
+                            blocked.complete(null);
+                            finished.join();
+                        });
+                assertThat(blocked).succeedsWithin(TIMEOUT);
+            }
+            AtomicInteger delivered = new AtomicInteger();
+            CompletableFuture<Integer> deliveredBeforeOther = new CompletableFuture<>();
+            // An empty range fails in the watcher's first task.
+            KeyRange empty = new KeyRange(utf8("b"), utf8("a"));
+            RangeWatcher other = manager.newWatcher(empty, WatchOptions.DEFAULT, _ -> {});
+            Set<Thread> threads = ConcurrentHashMap.newKeySet();
+            CompletableFuture<Void> trigger = new CompletableFuture<>();
+            var _ =
+                    trigger.thenCompose(_ -> other.start(Deadline.after(TIMEOUT)))
+                            .whenComplete((_, _) -> {
+                                threads.add(Thread.currentThread());
+                                deliveredBeforeOther.complete(delivered.get());
+                            });
+
+            startWatcher(
+                    manager,
+                    _ -> {
+                        threads.add(Thread.currentThread());
+                        delivered.incrementAndGet();
+                        trigger.complete(null);
+                    });
+
+            assertThat(deliveredBeforeOther)
+                    .succeedsWithin(TIMEOUT)
+                    .matches(count -> count < keys / 2);
+            await().atMost(TIMEOUT).until(() -> delivered.get() == keys + 1); // includes Synced
+            assertThat(threads).hasSize(1);
+        } finally {
+            finished.complete(null);
+        }
+    }
+
+    private static void startWatcher(WatchManager manager, WatchListener listener) {
+        manager.newWatcher(KeyRange.startingWith(utf8("a")), new WatchOptions(true, null), listener)
+                .start(Deadline.after(TIMEOUT))
+                .join();
     }
 
     private List<Long> putLargeValues() {

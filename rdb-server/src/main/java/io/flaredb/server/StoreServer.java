@@ -343,7 +343,8 @@ public final class StoreServer implements AutoCloseable {
                             node::hasQuorum);
 
                     node.handler().forwardWith(proxy);
-                    watchService.forwardWith(proxy.newWatchProxy(options.watchLimits()));
+                    watchService.forwardWith(
+                            proxy.newWatchProxy(options.watchLimits(), node.watches()));
                     return true;
                 }
                 if (bootstrapTimeout != null

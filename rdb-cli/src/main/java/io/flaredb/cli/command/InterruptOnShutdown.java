@@ -1,5 +1,6 @@
 package io.flaredb.cli.command;
 
+import java.util.OptionalInt;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 
@@ -14,6 +15,7 @@ public final class InterruptOnShutdown implements AutoCloseable {
     private final Thread owner = Thread.currentThread();
     private final CountDownLatch closed = new CountDownLatch(1);
     private final Thread shutdownHook = new Thread(this::interruptAndWait, "interrupt-on-shutdown");
+    private volatile OptionalInt exitStatus = OptionalInt.empty();
 
     private InterruptOnShutdown() {}
 
@@ -22,6 +24,13 @@ public final class InterruptOnShutdown implements AutoCloseable {
         InterruptOnShutdown guard = new InterruptOnShutdown();
         Runtime.getRuntime().addShutdownHook(guard.shutdownHook);
         return guard;
+    }
+
+    /**
+     * Replaces the exit status of the signal, if a shutdown begins before this object is closed.
+     */
+    public void exitWith(int status) {
+        exitStatus = OptionalInt.of(status);
     }
 
     private void interruptAndWait() {
@@ -34,6 +43,7 @@ public final class InterruptOnShutdown implements AutoCloseable {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
+        exitStatus.ifPresent(Runtime.getRuntime()::halt); // System.exit would block in a hook
     }
 
     @Override

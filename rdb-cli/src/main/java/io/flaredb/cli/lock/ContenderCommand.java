@@ -12,6 +12,7 @@ import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.Recipes;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
+import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
@@ -53,16 +54,25 @@ abstract class ContenderCommand extends ClientCommand {
     protected final ExitCode run(FlareDb db, Output output) {
         Bytes key = options.decode("NAME", name);
         // Closing the client removes its waiter key, so that must precede the JVM's exit.
-        try (InterruptOnShutdown _ = InterruptOnShutdown.ofThisThread();
+        try (InterruptOnShutdown guard = InterruptOnShutdown.ofThisThread();
                 db) {
-            return contend(db, key, output);
+            try {
+                return contend(db, key, output);
+            } finally {
+                statusAfterSignal().ifPresent(guard::exitWith);
+            }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return ExitCode.FAILED; // the JVM exits with the status of the signal
+            return ExitCode.FAILED; // the shutdown determines the exit status
         }
     }
 
     abstract ExitCode contend(FlareDb db, Bytes name, Output output) throws InterruptedException;
+
+    /** Returns the exit status that replaces the status of a signal, if there is one. */
+    OptionalInt statusAfterSignal() {
+        return OptionalInt.empty();
+    }
 
     /** The callbacks only complete futures, and a loss must not wait for a thread. */
     @Override

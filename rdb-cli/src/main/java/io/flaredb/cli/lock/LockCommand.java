@@ -13,6 +13,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
@@ -39,6 +40,7 @@ public final class LockCommand extends ContenderCommand {
 
     private static final int CANNOT_EXECUTE = 126;
     private static final int COMMAND_NOT_FOUND = 127;
+    private static final int KILLED = 137;
 
     @Parameters(
             index = "1..*",
@@ -47,7 +49,7 @@ public final class LockCommand extends ContenderCommand {
             description = "The command and its arguments.")
     private List<String> command;
 
-    private int commandStatus;
+    private OptionalInt commandStatus = OptionalInt.empty();
 
     @Override
     ExitCode contend(FlareDb db, Bytes name, Output output) throws InterruptedException {
@@ -66,18 +68,23 @@ public final class LockCommand extends ContenderCommand {
                         ExitCode.LOCK_LOST,
                         label + " was lost or could not be renewed; the command was terminated");
             }
-            commandStatus = process.exitCode();
+            commandStatus = OptionalInt.of(process.exitCode());
         } catch (IOException e) {
             output.diagnostic(String.valueOf(e.getMessage()));
             boolean missing = String.valueOf(e.getMessage()).contains("No such file");
-            commandStatus = missing ? COMMAND_NOT_FOUND : CANNOT_EXECUTE;
+            commandStatus = OptionalInt.of(missing ? COMMAND_NOT_FOUND : CANNOT_EXECUTE);
         }
         return ExitCode.OK;
     }
 
     @Override
     protected int exitStatus(ExitCode result) {
-        return result == ExitCode.OK ? commandStatus : result.number();
+        return result == ExitCode.OK ? commandStatus.orElseThrow() : result.number();
+    }
+
+    @Override
+    OptionalInt statusAfterSignal() {
+        return commandStatus;
     }
 
     private ProcessBuilder processBuilder(HeldLock held) {
@@ -108,7 +115,13 @@ public final class LockCommand extends ContenderCommand {
                 safe = held.remaining().minus(grace);
             }
         } catch (InterruptedException e) {
-            stop(process, held, lost, MAX_GRACE);
+            try {
+                stop(process, held, lost, MAX_GRACE);
+            } finally { // a second interrupt can end the wait for a killed command
+                commandStatus =
+                        OptionalInt.of(
+                                process.onCommandExit().isDone() ? process.exitCode() : KILLED);
+            }
             throw e;
         }
         if (process.onCommandExit().isDone() && held.isHeld()) {

@@ -450,6 +450,9 @@ class RpcAccessTest {
             var request = WatchRequest.newBuilder().setStartKey(copyFromUtf8("app/"));
             assertThatThrownBy(stub.watch(request.build())::next)
                     .hasMessageContainingAll("PERMISSION_DENIED", "alice");
+            assertThatThrownBy(stub.watch(request.clone().setCursor("forged").build())::next)
+                    .as("the permission is checked before the cursor is read")
+                    .hasMessageContainingAll("PERMISSION_DENIED", "alice");
             var responses = stub.watch(request.setEndKey(copyFromUtf8("app0")).build());
             assertThat(responses.next().getCursor()).isNotEmpty();
 

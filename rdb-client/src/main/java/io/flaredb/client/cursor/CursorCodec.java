@@ -23,8 +23,11 @@ import java.util.zip.CRC32C;
  * option.
  */
 public final class CursorCodec {
-    /** The maximum length of the text. It allows tens of thousands of regions with short keys. */
+    /** The maximum length of the text. */
     public static final int MAX_CHARS = 1 << 20;
+
+    /** The maximum number of subranges. A cursor has one for each region of its range. */
+    static final int MAX_SUBRANGES = 10_000;
 
     private static final byte FORMAT = 1;
     private static final int BUFFER_BYTES = 128;
@@ -105,6 +108,9 @@ public final class CursorCodec {
         boolean syncPending = in.readBool();
         Bytes start = readBound(in);
         int count = in.readUInt32();
+        if (count > MAX_SUBRANGES) {
+            throw malformed("it covers " + count + " regions; the maximum is " + MAX_SUBRANGES);
+        }
         List<SubrangeState> subranges = new ArrayList<>();
         for (int i = 0; i < count; i++) {
             KeyRange range = new KeyRange(start, readBound(in));

@@ -118,7 +118,7 @@ public final class DefaultFlareDb implements FlareDb {
                         new AsyncCasClient(kv, kv, dispatching, retry, updates, executor),
                         executor,
                         staleCas);
-        this.watchManager = new WatchManager(backend, timer, options.metrics());
+        this.watchManager = WatchManager.forBlockingListeners(backend, timer, options.metrics());
         this.watches =
                 new BlockingWatchClient(
                         new AsyncWatchClient(watchManager, direct),

@@ -59,6 +59,9 @@ public final class RangeWatcher implements Watch {
     private static final long MIN_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
     private static final long MAX_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(1);
 
+    /** After this many steps, a watcher yields its thread if other watchers are waiting. */
+    private static final int STEPS_BEFORE_YIELD = 64;
+
     private final WatchManager manager;
     private final WatchTransport transport;
     private final KeyRange range;
@@ -155,7 +158,7 @@ public final class RangeWatcher implements Watch {
         }
         progress = new WatchProgress(start, undelivered::add);
         for (SubrangeState subrange : start.subranges()) {
-            new Subrange(subrange.range().startInclusive()).connect(deadline);
+            new Subrange(subrange.range().startInclusive(), from != null).connect(deadline);
         }
     }
 
@@ -178,13 +181,15 @@ public final class RangeWatcher implements Watch {
     /** The stream of the keys that one region serves. Only tasks use it. */
     private final class Subrange {
         private final Bytes start;
+        private final boolean fromCursor;
         private boolean opened; // at least once
         private boolean disconnected;
         private @Nullable Backoff backoff; // null while the stream works
         private @Nullable Deadline rejectionDeadline;
 
-        Subrange(Bytes start) {
+        Subrange(Bytes start, boolean fromCursor) {
             this.start = start;
+            this.fromCursor = fromCursor;
             unopenedSubranges++;
         }
 
@@ -193,15 +198,31 @@ public final class RangeWatcher implements Watch {
             then(
                     manager.backend().kv().locate(start, deadline),
                     region -> {
+                        requireRegionBoundary(region);
                         splitAtEndOf(region, deadline);
                         open(deadline);
                     },
                     this::onFailure);
         }
 
+        /**
+         * Prevents a forged cursor from opening many streams to one region. Regions do not merge,
+         * so each boundary of a genuine cursor is still the boundary of a region.
+         */
+        private void requireRegionBoundary(RegionRef region) {
+            if (fromCursor
+                    && !opened
+                    && !start.equals(range.startInclusive())
+                    && !start.equals(region.range().startInclusive())) {
+                throw new InvalidRequestException(
+                        "the cursor does not match the cluster's regions: no region starts at %s; start without a cursor"
+                                .formatted(start));
+            }
+        }
+
         private void splitAtEndOf(RegionRef region, Deadline deadline) {
             if (progress().split(start, region.range())) {
-                new Subrange(region.range().endExclusive()).connect(deadline);
+                new Subrange(region.range().endExclusive(), false).connect(deadline);
             }
         }
 
@@ -356,10 +377,15 @@ public final class RangeWatcher implements Watch {
     }
 
     private void run() {
+        long steps = 0;
         for (int seen = wakeups.get(); seen != 0; seen = wakeups.addAndGet(-seen)) {
             try {
                 boolean advanced = true;
                 while (advanced && !ended.get()) {
+                    if (++steps > STEPS_BEFORE_YIELD && manager.hasWaitingWatchers()) {
+                        manager.execute(this::run); // wakeups stays positive
+                        return;
+                    }
                     advanced = step();
                 }
             } catch (RuntimeException | Error e) { // usually thrown by the listener

@@ -10,9 +10,12 @@ import io.flaredb.client.spi.WatchTransport;
 import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
 import java.util.Set;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
 
 /** Creates the watchers of one client, and owns the threads that run them. Thread-safe. */
 public final class WatchManager implements AutoCloseable {
@@ -20,24 +23,59 @@ public final class WatchManager implements AutoCloseable {
     private final Timer timer;
     private final ClientMetrics metrics;
     private final Set<RangeWatcher> running = ConcurrentHashMap.newKeySet();
+    private final ThreadPoolExecutor threads;
     private volatile boolean closed;
 
-    /**
-     * A watcher uses one thread while it has work, and none while it is idle. A fixed number of
-     * threads would let blocked listeners delay the other watches.
-     */
-    private final ExecutorService threads =
-            Executors.newCachedThreadPool(task -> {
-                Thread thread = new Thread(task, "flaredb-watch");
-                thread.setDaemon(true);
-                return thread;
-            });
-
-    /** Creates the manager. It starts no thread before the first watch. */
-    public WatchManager(Backend backend, Timer timer, ClientMetrics metrics) {
+    private WatchManager(
+            Backend backend, Timer timer, ClientMetrics metrics, ThreadPoolExecutor threads) {
         this.backend = backend;
         this.timer = timer;
         this.metrics = metrics;
+        this.threads = threads;
+        threads.allowCoreThreadTimeOut(true);
+    }
+
+    /**
+     * Creates a manager for listeners that may block. A watcher uses one thread while it has work,
+     * and none while it is idle. A fixed number of threads would let blocked listeners delay the
+     * other watches. No thread starts before the first watch.
+     */
+    public static WatchManager forBlockingListeners(
+            Backend backend, Timer timer, ClientMetrics metrics) {
+        return new WatchManager(
+                backend,
+                timer,
+                metrics,
+                newPool("flaredb-watch", 0, Integer.MAX_VALUE, new SynchronousQueue<>()));
+    }
+
+    /**
+     * Creates a manager for listeners that never block. Its watchers share at most one thread per
+     * CPU core. The queue of these threads holds at most one task per watcher.
+     */
+    public static WatchManager forNonBlockingListeners(
+            Backend backend, Timer timer, ClientMetrics metrics) {
+        int cores = Runtime.getRuntime().availableProcessors();
+        return new WatchManager(
+                backend,
+                timer,
+                metrics,
+                newPool("proxy-watch", cores, cores, new LinkedBlockingQueue<>()));
+    }
+
+    private static ThreadPoolExecutor newPool(
+            String name, int coreThreads, int maxThreads, BlockingQueue<Runnable> queue) {
+        return new ThreadPoolExecutor(
+                coreThreads,
+                maxThreads,
+                1,
+                TimeUnit.MINUTES,
+                queue,
+                task -> {
+                    Thread thread = new Thread(task, name);
+                    thread.setDaemon(true);
+                    return thread;
+                });
     }
 
     /**
@@ -72,6 +110,11 @@ public final class WatchManager implements AutoCloseable {
 
     void execute(Runnable task) {
         Futures.dispatch(threads, task);
+    }
+
+    /** Returns whether a watcher is waiting for a thread. */
+    boolean hasWaitingWatchers() {
+        return !threads.getQueue().isEmpty();
     }
 
     void register(RangeWatcher watcher) {

@@ -27,9 +27,9 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("full")
 @SuppressWarnings("NullAway.Init")
 class LockIT {
-    /** Prints its token, the PID of a child and the locale. Reports SIGTERM. */
+    /** Prints its token, the PID of a child and the locale. Exits with 42 after SIGTERM. */
     private static final String SCRIPT =
-            "trap 'echo terminated; exit' TERM; sleep 600 &"
+            "trap 'echo terminated; exit 42' TERM; sleep 600 &"
                     + " echo $FLAREDB_FENCING_TOKEN $! $LC_ALL; wait";
 
     private static SingleNodeCluster cluster;
@@ -57,7 +57,7 @@ class LockIT {
             assertThat(countKeys("term")).isOne();
 
             ProcessResult finished = holder.terminate();
-            assertThat(finished.exitCode()).isEqualTo(143);
+            assertThat(finished.exitCode()).isEqualTo(42);
             assertThat(finished.stdout()).contains(" POSIX\n", "terminated");
             assertThat(countKeys("term")).isZero();
             awaitExitOfChild(holder);

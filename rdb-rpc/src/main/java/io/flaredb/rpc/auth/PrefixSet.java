@@ -42,6 +42,11 @@ final class PrefixSet {
                 || (!end.isEmpty() && end.compareTo(range.endExclusive()) <= 0);
     }
 
+    /** Returns the non-empty parts of a range that are in the set, in key order. */
+    List<KeyRange> intersect(KeyRange keys) {
+        return ranges.stream().map(keys::intersect).filter(part -> !part.isEmpty()).toList();
+    }
+
     /** Returns the last range that starts at or before a key. */
     private @Nullable KeyRange floor(Bytes key) {
         int index = Arrays.binarySearch(starts, key);

@@ -51,4 +51,11 @@ public final class Privileges {
         return (access == KeyAccess.WRITE || readable.contains(keys))
                 && (access == KeyAccess.READ || writable.contains(keys));
     }
+
+    /**
+     * Returns the parts of a range that the user may read: disjoint, non-empty and in key order.
+     */
+    public List<KeyRange> readableParts(KeyRange range) {
+        return readable.intersect(range);
+    }
 }

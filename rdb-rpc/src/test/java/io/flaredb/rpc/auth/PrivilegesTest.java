@@ -37,6 +37,17 @@ class PrivilegesTest {
     }
 
     @Test
+    void readablePartsExcludeTheGapsBetweenGrants() {
+        Privileges privileges = readerOf(Stream.of("a", "b", "d", "x").map(Bytes::utf8).toList());
+
+        assertThat(privileges.readableParts(range("a1", "d1")))
+                .containsExactly(range("a1", "c"), range("d", "d1"));
+        assertThat(privileges.readableParts(range("c", "d"))).isEmpty();
+        assertThat(privileges.readableParts(range("y", ""))).isEmpty();
+        assertThat(Privileges.ALL.readableParts(KeyRange.ALL)).containsExactly(KeyRange.ALL);
+    }
+
+    @Test
     void rangeMaySpanAdjacentGrantsButNoGap() {
         Privileges privileges = readerOf(Stream.of("a", "b", "d").map(Bytes::utf8).toList());
 

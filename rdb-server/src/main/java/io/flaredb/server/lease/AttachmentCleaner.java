@@ -20,12 +20,13 @@ import io.flaredb.storage.cas.ExpiryEntry;
 import io.flaredb.storage.cas.ExpiryUpdate;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.StorageEngine;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
+import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
@@ -279,27 +280,73 @@ final class AttachmentCleaner {
      * afterwards then enters the index again.
      */
     private void deleteQueuedLeases() {
-        List<LeaseKeys> taken;
+        Queue<Bytes> remaining;
         synchronized (this) {
-            taken = queued.keySet().stream().map(index::take).filter(Objects::nonNull).toList();
+            remaining = new ArrayDeque<>(queued.keySet());
             deleting.putAll(queued);
             queued.clear();
         }
+        List<LeaseKeys> batch = List.of();
+        Set<Bytes> incomplete = new HashSet<>();
         try {
-            delete(taken);
+            while (!remaining.isEmpty()) {
+                batch = takeBatch(remaining);
+                List<Attachment> known = new ArrayList<>();
+                for (LeaseKeys lease : batch) {
+                    lease.keys().forEach(key -> known.add(new Attachment(key, lease.leaseId())));
+                    if (!lease.complete()) {
+                        incomplete.add(lease.leaseId());
+                    }
+                }
+                propose(known);
+            }
+            batch = List.of();
+            deleteByScan(incomplete);
         } catch (RuntimeException | Error e) {
-            finishRound(taken, e);
+            restore(batch, incomplete);
+            finishRound(e);
             throw e;
         }
-        finishRound(taken, null);
+        finishRound(null);
     }
 
-    private void finishRound(List<LeaseKeys> taken, @Nullable Throwable failure) {
+    /**
+     * Takes the next keys of the remaining leases, and removes the leases that are exhausted. The
+     * batch is bounded because the apply thread needs the same monitor.
+     */
+    private synchronized List<LeaseKeys> takeBatch(Queue<Bytes> remaining) {
+        if (closed) {
+            throw notLeader(); // the index no longer has the remaining keys
+        }
+        List<LeaseKeys> batch = new ArrayList<>();
+        int capacity = PAGE_KEYS;
+        while (capacity > 0 && !remaining.isEmpty()) {
+            LeaseKeys taken = index.take(remaining.element(), capacity);
+            if (taken != null) {
+                batch.add(taken);
+            }
+            capacity -= taken == null ? 1 : Math.max(1, taken.keys().size());
+            if (!index.contains(remaining.element())) {
+                remaining.remove();
+            }
+        }
+        return batch;
+    }
+
+    /** Returns the undeleted keys of a failed round to the index, and makes its leases due. */
+    private synchronized void restore(List<LeaseKeys> batch, Set<Bytes> incomplete) {
+        if (closed) {
+            return;
+        }
+        long now = nowMillis();
+        batch.forEach(each -> index.restore(each, now));
+        incomplete.forEach(id -> index.restore(new LeaseKeys(id, List.of(), false), now));
+        deleting.keySet().forEach(id -> index.reschedule(id, now));
+    }
+
+    private void finishRound(@Nullable Throwable failure) {
         List<CompletableFuture<Void>> waiting;
         synchronized (this) {
-            if (failure != null && !closed) {
-                taken.forEach(each -> index.restore(each, nowMillis()));
-            }
             waiting = List.copyOf(deleting.values());
             deleting.clear();
         }
@@ -312,17 +359,7 @@ final class AttachmentCleaner {
         }
     }
 
-    private void delete(List<LeaseKeys> leases) {
-        List<Attachment> known = new ArrayList<>();
-        Set<Bytes> incomplete = new HashSet<>();
-        for (LeaseKeys lease : leases) {
-            if (lease.complete()) {
-                lease.keys().forEach(key -> known.add(new Attachment(key, lease.leaseId())));
-            } else {
-                incomplete.add(lease.leaseId());
-            }
-        }
-        propose(known);
+    private void deleteByScan(Set<Bytes> incomplete) {
         if (!incomplete.isEmpty()) {
             scanAttachments(page ->
                     propose(

@@ -28,11 +28,11 @@ final class AttachmentIndex {
     static final int KEY_OVERHEAD_BYTES = 128;
 
     /**
-     * The keys of one lease.
+     * Keys of one lease that were taken out of the index.
      *
-     * @param complete false if the lease may have other keys in the region
+     * @param complete false if the index has dropped the lease, and storage may have other keys
      */
-    record LeaseKeys(Bytes leaseId, NavigableSet<Bytes> keys, boolean complete) {}
+    record LeaseKeys(Bytes leaseId, List<Bytes> keys, boolean complete) {}
 
     private static final class TrackedLease {
         final Bytes id;
@@ -52,6 +52,7 @@ final class AttachmentIndex {
             new TreeSet<>(
                     Comparator.<TrackedLease>comparingLong(lease -> lease.checkAtMillis)
                             .thenComparing(lease -> lease.id));
+    private int usedBytes; // of the budget
 
     /**
      * Creates an empty index.
@@ -73,6 +74,7 @@ final class AttachmentIndex {
         }
         TrackedLease lease = track(leaseId, checkAtMillis);
         if (budgetBytes.tryAcquire(sizeOf(key))) {
+            usedBytes += sizeOf(key);
             lease.keys.add(key);
             byKey.put(key, lease);
         } else {
@@ -94,6 +96,7 @@ final class AttachmentIndex {
             return;
         }
         budgetBytes.release(sizeOf(key));
+        usedBytes -= sizeOf(key);
         lease.keys.remove(key);
         if (lease.keys.isEmpty() && lease.complete) {
             byId.remove(lease.id);
@@ -105,23 +108,32 @@ final class AttachmentIndex {
         keysIn(byKey.navigableKeySet(), range, Integer.MAX_VALUE).forEach(this::remove);
     }
 
-    /** Removes a lease and returns its keys, or returns null if the index does not have it. */
-    @Nullable LeaseKeys take(Bytes leaseId) {
-        TrackedLease lease = byId.remove(leaseId);
+    /**
+     * Removes and returns at most {@code limit} keys of a lease, and removes the lease with its
+     * last key. Returns null if the index does not have the lease.
+     */
+    @Nullable LeaseKeys take(Bytes leaseId, int limit) {
+        TrackedLease lease = byId.get(leaseId);
         if (lease == null) {
             return null;
         }
-        schedule.remove(lease);
-        for (Bytes key : lease.keys) {
-            byKey.remove(key);
-            budgetBytes.release(sizeOf(key));
+        List<Bytes> keys = keysIn(lease.keys, KeyRange.ALL, limit);
+        keys.forEach(this::remove);
+        if (!lease.keys.isEmpty()) {
+            return new LeaseKeys(leaseId, keys, true);
         }
-        return new LeaseKeys(leaseId, lease.keys, lease.complete);
+        byId.remove(leaseId);
+        schedule.remove(lease);
+        return new LeaseKeys(leaseId, keys, lease.complete);
     }
 
-    /** Removes all leases and returns their memory to the budget. */
+    /** Removes all leases and returns their memory to the budget, without visiting the keys. */
     void clear() {
-        List.copyOf(byId.keySet()).forEach(this::take);
+        byId.clear();
+        byKey.clear();
+        schedule.clear();
+        budgetBytes.release(usedBytes);
+        usedBytes = 0;
     }
 
     /** Returns the first keys of a lease within a range, or null if the lease is incomplete. */

@@ -37,7 +37,6 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -59,6 +58,9 @@ public final class LeaseMonitor implements AutoCloseable {
     // The limits of one page of keys.
     private static final int PAGE_KEYS = 1_000;
     private static final int PAGE_BYTES = 1 << 20;
+
+    /** The number of index pages that one call of {@link #keys} may read. */
+    private static final int MAX_INDEX_PAGES = 10;
 
     /** A write that attaches keys to leases of other regions. Compared by identity. */
     private static final class AttachingWrite {
@@ -211,25 +213,31 @@ public final class LeaseMonitor implements AutoCloseable {
     }
 
     /**
-     * Reads one page of the keys that are attached to a lease. May read from disk.
+     * Reads one page of the keys that are attached to a lease. May read from disk. The work is
+     * bounded, so a page with a resume key may be short or empty.
      *
-     * @param range must lie within one region of this store
-     * @param visible selects the keys to return. The resume key reveals no other key.
+     * @param ranges disjoint, non-empty ranges in key order, within one region of this store. The
+     *     resume key lies within them, so it reveals no other key.
      */
-    public ScanPage<Bytes> keys(Bytes leaseId, KeyRange range, Predicate<Bytes> visible) {
+    public ScanPage<Bytes> keys(Bytes leaseId, List<KeyRange> ranges) {
         List<Bytes> found = new ArrayList<>();
-        Bytes start = range.isEmpty() ? null : range.startInclusive();
-        while (start != null) {
-            ScanPage<Bytes> page = attachedKeys(leaseId, new KeyRange(start, range.endExclusive()));
-            for (Bytes key : page.entries()) {
-                if (visible.test(key)) {
+        int pages = 0;
+        for (KeyRange range : ranges) {
+            Bytes start = range.startInclusive();
+            while (start != null) {
+                if (pages++ == MAX_INDEX_PAGES) {
+                    return new ScanPage<>(found, start);
+                }
+                ScanPage<Bytes> page =
+                        attachedKeys(leaseId, new KeyRange(start, range.endExclusive()));
+                for (Bytes key : page.entries()) {
                     if (found.size() == PAGE_KEYS) {
                         return new ScanPage<>(found, key);
                     }
                     found.add(key);
                 }
+                start = page.resumeKey();
             }
-            start = page.resumeKey();
         }
         return new ScanPage<>(found, null);
     }

@@ -98,6 +98,11 @@ final class ForwardedWatch implements WatchStream {
                     new KeyRange(
                             bound("start_key", request.getStartKey()),
                             bound("end_key", request.getEndKey()));
+            RequestFailure denial = proxy.findDenial(caller, range);
+            if (denial != null) {
+                fail(denial);
+                return;
+            }
             WatchCursor from =
                     request.getCursor().isEmpty() ? null : WatchCursor.parse(request.getCursor());
             if (!ended) {

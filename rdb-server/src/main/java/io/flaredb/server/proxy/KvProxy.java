@@ -30,6 +30,7 @@ import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.RequestFailure.Code;
 import io.flaredb.server.request.RequestForwarder;
 import io.flaredb.server.request.Responder;
+import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.server.watch.WatchLimits;
 import io.grpc.ChannelCredentials;
 import io.grpc.Context;
@@ -134,9 +135,14 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
      * Creates the proxy for watches, which shares the routes and connections of this proxy and is
      * closed with it. Call it once, after {@link #bindTo}.
      */
-    public WatchProxy newWatchProxy(WatchLimits limits) {
+    public WatchProxy newWatchProxy(WatchLimits limits, WatchHandler handler) {
         WatchProxy created =
-                new WatchProxy(cluster, timer, limits, error -> classify(KvMethod.CAS_SCAN, error));
+                new WatchProxy(
+                        cluster,
+                        timer,
+                        limits,
+                        handler,
+                        error -> classify(KvMethod.CAS_SCAN, error));
         watches = created;
         return created;
     }

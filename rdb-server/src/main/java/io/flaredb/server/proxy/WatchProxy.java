@@ -1,5 +1,6 @@
 package io.flaredb.server.proxy;
 
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.spi.Backend;
@@ -10,6 +11,7 @@ import io.flaredb.proto.kv.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.RequestFailure.Code;
+import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.server.watch.WatchStream;
 import java.util.HashMap;
@@ -23,9 +25,9 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Serves the {@code Watch} RPC by running the Java client's watcher on behalf of the caller. The
- * leaders of the regions authorize the watch. This class bounds the number of forwarded watches and
- * the memory of their unsent responses. Thread-safe.
+ * Serves the {@code Watch} RPC by running the Java client's watcher on behalf of the caller. This
+ * store authorizes the range first, and the leaders of the regions check it again. This class
+ * bounds the number of forwarded watches and the memory of their unsent responses. Thread-safe.
  */
 public final class WatchProxy {
     /** The assumed size of the region responses that one stalled watch buffers. */
@@ -39,6 +41,7 @@ public final class WatchProxy {
     private final WatchManager manager;
     private final Timer timer;
     private final WatchLimits limits;
+    private final WatchHandler handler;
     private final Function<Throwable, RequestFailure> classifier;
 
     // The following fields are guarded by this.
@@ -65,11 +68,13 @@ public final class WatchProxy {
             Backend cluster,
             Timer timer,
             WatchLimits limits,
+            WatchHandler handler,
             Function<Throwable, RequestFailure> classifier) {
         this.cluster = cluster;
-        this.manager = new WatchManager(cluster, timer, ClientMetrics.NONE);
+        this.manager = WatchManager.forNonBlockingListeners(cluster, timer, ClientMetrics.NONE);
         this.timer = timer;
         this.limits = limits;
+        this.handler = handler;
         this.classifier = classifier;
     }
 
@@ -85,6 +90,11 @@ public final class WatchProxy {
             watch.fail(rejection);
         }
         return watch;
+    }
+
+    /** Returns the denial if the caller may not read the whole range, or else null. */
+    @Nullable RequestFailure findDenial(CallerIdentity caller, KeyRange range) {
+        return handler.findForwardingDenial(caller, range);
     }
 
     private WatchTransport transportFor(CallerIdentity caller) {

@@ -144,7 +144,10 @@ final class LeaseOperations {
                 });
     }
 
-    /** Needs no owner, because a read of each returned key also reveals its lease. */
+    /**
+     * Searches only the ranges that the caller may read. Needs no owner, because a read of each
+     * returned key also reveals its lease.
+     */
     private KvOperation<LeaseKeysResponse> keys(LeaseKeysRequest request, CallerIdentity caller) {
         Bytes leaseId = leaseId(request.getLeaseId());
         KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
@@ -157,8 +160,8 @@ final class LeaseOperations {
                         ResponseMapper.leaseKeys(
                                 monitor.keys(
                                         leaseId,
-                                        range.intersect(region.range()),
-                                        key -> privileges.allows(KeyAccess.READ, key))));
+                                        privileges.readableParts(
+                                                range.intersect(region.range())))));
     }
 
     /** Needs no permission, because it only hastens a deletion that is certain. */

@@ -33,20 +33,26 @@ final class WatchAdmission {
         try {
             return access.onBehalfOf(sender, target.getOnBehalfOf(), target.getOnBehalfOfTokenId());
         } catch (StatusException e) {
-            throw deny(sender, e.getStatus());
+            throw deny(RPC, sender, e.getStatus());
         }
     }
 
     /** Checks the read permission for a whole range under the current policy. */
     void authorize(CallerIdentity caller, KeyRange range) {
+        authorize(RPC, caller, range);
+    }
+
+    /** Checks the same permission for the RPC with the given name. */
+    void authorize(String rpc, CallerIdentity caller, KeyRange range) {
         try {
             if (!access.isEnabled() || access.privilegesOf(caller).allows(KeyAccess.READ, range)) {
                 return;
             }
         } catch (StatusException e) {
-            throw deny(caller, e.getStatus());
+            throw deny(rpc, caller, e.getStatus());
         }
         throw deny(
+                rpc,
                 caller,
                 Status.PERMISSION_DENIED.withDescription(
                         "%s needs the read permission for all keys from %s to %s; ask an administrator for a role with that access"
@@ -60,8 +66,8 @@ final class WatchAdmission {
                                                 : range.endExclusive())));
     }
 
-    private WatchRejectedException deny(CallerIdentity caller, Status status) {
-        access.audit().denied(caller, RPC, status);
+    private WatchRejectedException deny(String rpc, CallerIdentity caller, Status status) {
+        access.audit().denied(caller, rpc, status);
         return new WatchRejectedException(
                 RequestFailure.Code.valueOf(status.getCode().name()),
                 String.valueOf(status.getDescription()));

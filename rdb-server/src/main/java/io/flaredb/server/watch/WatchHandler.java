@@ -25,6 +25,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Serves {@code WatchRegion} requests for every transport. It starts a thread only with the first
@@ -108,6 +109,20 @@ public final class WatchHandler implements AutoCloseable {
         } catch (RuntimeException e) {
             WatchMessages.end(sink, e);
             return ENDED;
+        }
+    }
+
+    /**
+     * Authorizes a {@code Watch} request before the store forwards it. Never blocks.
+     *
+     * @return the denial, or null if the caller may read the whole range
+     */
+    public @Nullable RequestFailure findForwardingDenial(CallerIdentity caller, KeyRange range) {
+        try {
+            admission.authorize("Watch", caller, range);
+            return null;
+        } catch (WatchRejectedException e) {
+            return e.failure();
         }
     }
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.server.lease.AttachmentIndex.LeaseKeys;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.Semaphore;
@@ -35,7 +36,7 @@ class AttachmentIndexTest {
     void keepsAnIncompleteLeaseThroughRemovalsAndAFailedDeletion() {
         List.of(A, B, Bytes.utf8("c")).forEach(key -> index.add(key, LEASE, 0));
         index.remove(new KeyRange(A, B.next()));
-        index.restore(Objects.requireNonNull(index.take(LEASE)), 5);
+        index.restore(Objects.requireNonNull(index.take(LEASE, 10)), 5);
 
         assertThat(index.keys(LEASE, KeyRange.ALL, 10)).isNull();
         assertThat(index.pollDue(4, 9, 10)).isEmpty();
@@ -49,5 +50,28 @@ class AttachmentIndexTest {
 
         assertThat(index.keys(OTHER, KeyRange.ALL, 10)).containsExactly(A);
         assertThat(index.contains(LEASE)).isFalse();
+    }
+
+    @Test
+    void takesALeaseInBoundedPiecesAndReportsMissingKeysWithTheLast() {
+        List.of(A, B, Bytes.utf8("c")).forEach(key -> index.add(key, LEASE, 0));
+
+        assertThat(index.take(LEASE, 1)).isEqualTo(new LeaseKeys(LEASE, List.of(A), true));
+        assertThat(index.keyCount()).isOne();
+        assertThat(index.take(LEASE, 1)).isEqualTo(new LeaseKeys(LEASE, List.of(B), false));
+        assertThat(index.isEmpty()).isTrue();
+        assertThat(budget.availablePermits()).isEqualTo(BUDGET_BYTES);
+    }
+
+    @Test
+    void clearingReturnsTheMemoryOnce() {
+        index.add(A, LEASE, 0);
+        index.add(B, OTHER, 0);
+        index.remove(A);
+        index.clear();
+        index.clear();
+
+        assertThat(index.pollDue(0, 1, 10)).isEmpty();
+        assertThat(budget.availablePermits()).isEqualTo(BUDGET_BYTES);
     }
 }

@@ -38,12 +38,12 @@ import io.flaredb.storage.cas.ExpiryChange;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiFunction;
 import java.util.function.Function;
-import java.util.function.Predicate;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
@@ -310,10 +310,13 @@ class LeaseMonitorTest {
                             _ -> {},
                             budgetBytes)) {
                 await().until(() -> monitor.release(region, LEASE, Consistency.READ_INDEX).join());
-                Predicate<Bytes> visible = key -> !key.equals(keys.get(1_000));
-                assertThat(monitor.keys(LEASE, KeyRange.startingWith(Bytes.utf8("m")), visible))
+                List<KeyRange> readable =
+                        List.of(
+                                new KeyRange(Bytes.utf8("m"), keys.get(1_000)),
+                                new KeyRange(keys.get(1_000).next(), Bytes.utf8("n")));
+                assertThat(monitor.keys(LEASE, readable))
                         .isEqualTo(new ScanPage<>(keys.subList(0, 1_000), keys.get(1_001)));
-                assertThat(monitor.keys(LEASE, new KeyRange(keys.get(2_001), Bytes.EMPTY), visible))
+                assertThat(monitor.keys(LEASE, List.of(new KeyRange(keys.get(2_001), Bytes.EMPTY))))
                         .isEqualTo(new ScanPage<>(keys.subList(2_001, 2_500), null));
                 if (budgetBytes < 1 << 20) {
                     view.ended.add(LEASE);
@@ -323,5 +326,25 @@ class LeaseMonitorTest {
             }
         }
         assertThat(keyCount()).isEqualTo(3);
+    }
+
+    @Test
+    void listingWithoutAnIndexExaminesABoundedNumberOfKeys() {
+        attachUnchecked("b", 5_000, OTHER_LEASE);
+        attachUnchecked("c", 5_001, OTHER_LEASE);
+        List<Bytes> keys = attachUnchecked("d", 1, LEASE);
+        // This monitor follows no region, like the monitor of a follower.
+        try (var monitor =
+                new LeaseMonitor(
+                        node.engine(),
+                        node.leaseLookup(),
+                        ServerEnvironment.DEFAULT.newMetricGroup(),
+                        _ -> {})) {
+            ScanPage<Bytes> first = monitor.keys(LEASE, List.of(region.range()));
+
+            assertThat(first.entries()).isEmpty();
+            var rest = new KeyRange(Objects.requireNonNull(first.resumeKey()), Bytes.EMPTY);
+            assertThat(monitor.keys(LEASE, List.of(rest))).isEqualTo(new ScanPage<>(keys, null));
+        }
     }
 }
