@@ -3,6 +3,7 @@ package io.flaredb.server.proxy;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.spi.Backend;
 import io.flaredb.client.spi.WatchTransport;
 import io.flaredb.client.watcher.WatchManager;
@@ -14,6 +15,7 @@ import io.flaredb.server.request.RequestFailure.Code;
 import io.flaredb.server.watch.WatchHandler;
 import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.server.watch.WatchStream;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -21,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.SequencedMap;
 import java.util.Set;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -32,6 +35,9 @@ import org.jspecify.annotations.Nullable;
 public final class WatchProxy {
     /** The assumed size of the region responses that one stalled watch buffers. */
     private static final long BUFFERED_BYTES_PER_WATCH = 4L << 20;
+
+    private static final Duration CLOSE_GRACE = Duration.ofSeconds(1);
+    private static final long POLL_INTERVAL_NANOS = Duration.ofMillis(5).toNanos();
 
     private static final RequestFailure SHUTTING_DOWN =
             new RequestFailure(
@@ -176,10 +182,17 @@ public final class WatchProxy {
             closed = true;
             open = List.copyOf(watches);
         }
-        for (ForwardedWatch watch : open) {
-            watch.fail(SHUTTING_DOWN);
-            watch.reset(); // if the client is not reading
+        open.forEach(watch -> watch.fail(SHUTTING_DOWN));
+        // The status follows an unsent response. Reset only the calls whose clients do not read it.
+        Deadline grace = Deadline.after(CLOSE_GRACE);
+        while (hasWatches() && !grace.isExpired()) {
+            LockSupport.parkNanos(POLL_INTERVAL_NANOS);
         }
+        open.forEach(ForwardedWatch::reset);
         manager.close();
+    }
+
+    private synchronized boolean hasWatches() {
+        return !watches.isEmpty();
     }
 }
