@@ -19,7 +19,8 @@ import java.util.TreeSet;
  * <p>Every stored deadline is either in the queue or not before the <i>horizon</i>. The queue
  * lowers the horizon when it drops its latest deadline to stay within the budget. A scan of the
  * stored deadlines refills it. A scan can run concurrently with changes, so the queue may also hold
- * deadlines that no longer exist.
+ * deadlines that no longer exist. The next scan replaces them, because each could otherwise hide
+ * its key's current deadline.
  */
 final class DeadlineQueue implements DeadlineSource.ChangeListener {
     /** Half of it holds several of the longest keys. */
@@ -31,8 +32,12 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
     /** A scan starts this long before the horizon, so that it can finish in time. */
     static final long SCAN_LEAD_MILLIS = 10_000;
 
-    /** A key and its deadline, ordered by deadline. */
-    private record Item(long deadlineMillis, Bytes key) implements Comparable<Item> {
+    /**
+     * A key and its deadline, ordered by deadline.
+     *
+     * @param scan the number of the last scan that began before the item was queued
+     */
+    private record Item(long deadlineMillis, Bytes key, int scan) implements Comparable<Item> {
         @Override
         public int compareTo(Item other) {
             int deadlines = Long.compare(deadlineMillis, other.deadlineMillis);
@@ -55,6 +60,9 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
     @GuardedBy("this")
     private long horizonMillis; // 0 until the first scan
 
+    @GuardedBy("this")
+    private int currentScan;
+
     /** Creates a queue that needs a scan. */
     DeadlineQueue(long budgetBytes) {
         this.budgetBytes = budgetBytes;
@@ -66,7 +74,13 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
         if (previous != null) {
             remove(previous);
         }
-        offer(key, deadlineMillis);
+        if (deadlineMillis < horizonMillis) {
+            Item item = new Item(deadlineMillis, key, currentScan);
+            byKey.put(key, item);
+            byDeadline.add(item);
+            usedBytes += sizeOf(item);
+            trim();
+        }
     }
 
     @Override
@@ -79,16 +93,11 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
         }
     }
 
-    /** Adds a deadline that may be outdated, unless the queue has one for the key. */
+    /** Adds a scanned deadline, unless the queue has one that changed after the scan began. */
     synchronized void offer(Bytes key, long deadlineMillis) {
-        if (deadlineMillis >= horizonMillis) {
-            return;
-        }
-        Item item = new Item(deadlineMillis, key);
-        if (byKey.putIfAbsent(key, item) == null) {
-            byDeadline.add(item);
-            usedBytes += sizeOf(item);
-            trim();
+        Item queued = byKey.get(key);
+        if (queued == null || queued.scan() != currentScan) {
+            update(key, deadlineMillis);
         }
     }
 
@@ -127,6 +136,7 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
             return false;
         }
         horizonMillis = NEVER;
+        currentScan++;
         return true;
     }
 

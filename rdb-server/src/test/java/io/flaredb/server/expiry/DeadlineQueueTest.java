@@ -2,15 +2,16 @@ package io.flaredb.server.expiry;
 
 import static io.flaredb.server.expiry.DeadlineSource.NEVER;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.fail;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import java.util.ArrayDeque;
 import java.util.Deque;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
 class DeadlineQueueTest {
@@ -47,35 +48,69 @@ class DeadlineQueueTest {
         assertThat(queue.tryBeginScan(1_000_000 - DeadlineQueue.SCAN_LEAD_MILLIS)).isTrue();
     }
 
-    /** The scans deliver outdated deadlines, interleaved with changes. */
+    @Test
+    void aScanReplacesAnOutdatedDeadlineFromThePreviousScan() {
+        DeadlineQueue tiny = queueOf(2);
+        tiny.tryBeginScan(0);
+        for (int i = 1; i <= 3; i++) {
+            tiny.offer(key(i), 50);
+        }
+        tiny.update(key(0), 100); // beyond the horizon
+        tiny.offer(key(0), 10); // read before that update
+        for (int i = 1; i <= 3; i++) {
+            tiny.update(key(i), NEVER);
+        }
+
+        assertThat(tiny.tryBeginScan(0)).isTrue();
+        tiny.offer(key(0), 100);
+
+        assertThat(tiny.pollDue(100, 10, 100)).isEmpty();
+        assertThat(tiny.pollDue(101, 10, 100)).containsExactly(key(0));
+    }
+
+    /** The scans deliver outdated deadlines, interleaved with changes and failed proposals. */
     @Test
     void losesNoDeadlineAndStaysWithinItsBudget() {
-        long seed = new Random().nextLong();
+        new Random().longs(2_000).forEach(DeadlineQueueTest::compareWithModel);
+    }
+
+    private static void compareWithModel(long seed) {
         Random random = new Random(seed);
-        Map<Bytes, Long> stored = new HashMap<>();
+        int capacity = 2 + random.nextInt(4);
+        DeadlineQueue tiny = queueOf(capacity);
+        Map<Bytes, Long> stored = new TreeMap<>();
         Deque<Map.Entry<Bytes, Long>> scan = new ArrayDeque<>();
-        for (long now = 0; now < 30_000; now++) {
-            if (now < 20_000) {
-                Bytes key = key(random.nextInt(3_000));
-                long deadline = random.nextInt(10) == 0 ? NEVER : now + random.nextInt(5_000);
+        for (long now = 0; now < 400; now++) {
+            if (now < 60) {
+                Bytes key = key(random.nextInt(10));
+                long deadline = random.nextInt(10) == 0 ? NEVER : now + random.nextInt(50);
                 stored.put(key, deadline);
-                queue.update(key, deadline);
+                tiny.update(key, deadline);
+                if (random.nextInt(100) == 0) {
+                    tiny.invalidate();
+                }
             }
-            if (scan.isEmpty() && queue.tryBeginScan(now)) {
-                scan.addAll(Map.copyOf(stored).entrySet());
+            if (scan.isEmpty() && tiny.tryBeginScan(now)) {
+                scan.addAll(new TreeMap<>(stored).entrySet());
             }
-            for (int i = 0; i < 20 && !scan.isEmpty(); i++) {
+            for (int i = random.nextInt(5); i > 0 && !scan.isEmpty(); i--) {
                 Map.Entry<Bytes, Long> scanned = scan.remove();
-                queue.offer(scanned.getKey(), scanned.getValue());
+                tiny.offer(scanned.getKey(), scanned.getValue());
             }
-            for (Bytes due : queue.pollDue(now, 50, 1_000)) {
+            for (Bytes due : tiny.pollDue(now, random.nextInt(3), 1_000)) {
                 if (stored.getOrDefault(due, NEVER) < now) {
                     stored.remove(due);
                 }
             }
-            assertThat(queue.size() <= CAPACITY).as("seed %d", seed).isTrue();
+            if (tiny.size() > capacity) {
+                fail("seed %d: %d deadlines exceed the budget", seed, tiny.size());
+            }
         }
         assertThat(stored.values()).as("seed %d", seed).allMatch(deadline -> deadline == NEVER);
+    }
+
+    private static DeadlineQueue queueOf(int capacity) {
+        return new DeadlineQueue((long) capacity * (DeadlineQueue.ENTRY_BYTES + key(0).size()));
     }
 
     private static Bytes key(int number) {
