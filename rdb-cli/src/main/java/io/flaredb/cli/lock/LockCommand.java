@@ -1,6 +1,7 @@
 package io.flaredb.cli.lock;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
@@ -15,8 +16,11 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
 
 /** Implements {@code flaredb lock}, which runs a command while it holds a lock. */
 @Command(
@@ -25,7 +29,8 @@ import picocli.CommandLine.Parameters;
         customSynopsis = "flaredb lock [OPTIONS] NAME -- COMMAND...",
         footer = {
             "%nThe command receives the lock's fencing token in FLAREDB_FENCING_TOKEN, and its exit"
-                    + " code is returned. If the lock is lost or cannot be renewed, the command and"
+                    + " code is returned. The lock is held until its descendants have exited too."
+                    + " If the lock is lost or cannot be renewed, the command and"
                     + " its descendants get SIGTERM and then SIGKILL, and the exit code is 8.",
             "%nExamples:",
             "  flaredb lock locks/backup -- ./backup.sh",
@@ -38,9 +43,14 @@ public final class LockCommand extends ContenderCommand {
     /** The time between SIGTERM and SIGKILL when another contender may already hold the lock. */
     private static final Duration GRACE_AFTER_LOSS = Duration.ofSeconds(1);
 
+    /** The longest wait for the processes to exit after SIGKILL. */
+    private static final Duration KILL_TIMEOUT = Duration.ofSeconds(5);
+
     private static final int CANNOT_EXECUTE = 126;
     private static final int COMMAND_NOT_FOUND = 127;
     private static final int KILLED = 137;
+
+    @Spec private CommandSpec spec;
 
     @Parameters(
             index = "1..*",
@@ -61,20 +71,44 @@ public final class LockCommand extends ContenderCommand {
             throw new CommandException(
                     ExitCode.CONFLICT, label + " is taken; the command was not run");
         }
-        try (HeldLock held = acquired.get();
-                ProcessTree process = ProcessTree.start(processBuilder(held))) {
-            if (!supervise(process, held)) {
-                throw new CommandException(
-                        ExitCode.LOCK_LOST,
-                        label + " was lost or could not be renewed; the command was terminated");
+        HeldLock held = acquired.get();
+        boolean ownsProcess = CliEnvironment.of(spec).ownsProcess();
+        try (ProcessTree process = new ProcessTree(processBuilder(held), ownsProcess)) {
+            process.onCommandExit()
+                    .thenRunAsync(
+                            () -> reportDescendants(process, output),
+                            CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS));
+            try {
+                if (!supervise(process, held)) {
+                    throw new CommandException(
+                            ExitCode.LOCK_LOST,
+                            label
+                                    + " was lost or could not be renewed; the command was terminated");
+                }
+                commandStatus = OptionalInt.of(process.exitCode());
+            } finally {
+                if (process.onExit().isDone()) {
+                    held.close();
+                } else {
+                    output.diagnostic(
+                            "processes %s have not exited; %s is not released and will expire"
+                                    .formatted(process.pids(), label));
+                }
             }
-            commandStatus = OptionalInt.of(process.exitCode());
         } catch (IOException e) {
+            held.close();
             output.diagnostic(String.valueOf(e.getMessage()));
             boolean missing = String.valueOf(e.getMessage()).contains("No such file");
             commandStatus = OptionalInt.of(missing ? COMMAND_NOT_FOUND : CANNOT_EXECUTE);
         }
         return ExitCode.OK;
+    }
+
+    private static void reportDescendants(ProcessTree process, Output output) {
+        List<Long> pids = process.pids();
+        if (!pids.isEmpty() && !output.isJson()) {
+            output.diagnostic("the command has exited; waiting for its descendants " + pids);
+        }
     }
 
     @Override
@@ -99,14 +133,14 @@ public final class LockCommand extends ContenderCommand {
     }
 
     /**
-     * Waits for the command. Stops it while the lock is still valid if renewals fail, so that it
-     * does not overlap with the next holder's command.
+     * Waits for the command and its descendants. Stops them while the lock is still valid if
+     * renewals fail, so that they do not overlap with the next holder's command.
      *
-     * @return whether the command has ended by itself while the lock was held
+     * @return whether they have ended by themselves while the lock was held
      */
     private boolean supervise(ProcessTree process, HeldLock held) throws InterruptedException {
         CompletableFuture<Void> lost = lossOf(held);
-        CompletableFuture<?> ended = CompletableFuture.anyOf(process.onCommandExit(), lost);
+        CompletableFuture<?> ended = CompletableFuture.anyOf(process.onExit(), lost);
         Duration grace = Collections.min(List.of(ttl.dividedBy(5), MAX_GRACE));
         try {
             Duration safe = held.remaining().minus(grace);
@@ -117,14 +151,14 @@ public final class LockCommand extends ContenderCommand {
         } catch (InterruptedException e) {
             try {
                 stop(process, held, lost, MAX_GRACE);
-            } finally { // a second interrupt can end the wait for a killed command
+            } finally { // a second interrupt can end the wait before SIGKILL
                 commandStatus =
                         OptionalInt.of(
                                 process.onCommandExit().isDone() ? process.exitCode() : KILLED);
             }
             throw e;
         }
-        if (process.onCommandExit().isDone() && held.isHeld()) {
+        if (process.onExit().isDone() && held.isHeld()) {
             return true;
         }
         stop(process, held, lost, grace);
@@ -135,7 +169,8 @@ public final class LockCommand extends ContenderCommand {
             ProcessTree process, HeldLock held, CompletableFuture<Void> lost, Duration grace)
             throws InterruptedException {
         try {
-            CompletableFuture<?> exited = process.terminate();
+            process.terminate();
+            CompletableFuture<?> exited = process.onExit();
             if (held.isHeld()) {
                 await(CompletableFuture.anyOf(exited, lost), grace);
             } else {
@@ -143,7 +178,13 @@ public final class LockCommand extends ContenderCommand {
             }
         } finally {
             process.kill();
+            // The shutdown's second interrupt must not shorten this wait.
+            process.onExit()
+                    .copy()
+                    .orTimeout(KILL_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                    .exceptionally(_ -> null)
+                    .join();
+            boolean _ = Thread.interrupted();
         }
-        await(process.onCommandExit(), GRACE_AFTER_LOSS);
     }
 }

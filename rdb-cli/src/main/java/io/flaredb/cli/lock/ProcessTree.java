@@ -1,66 +1,72 @@
 package io.flaredb.cli.lock;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.io.IOException;
-import java.io.OutputStream;
-import java.lang.ProcessBuilder.Redirect;
-import java.nio.charset.StandardCharsets;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Stream;
 
-/** A command and its descendants, which do not outlive this process. Not thread-safe. */
+/**
+ * A command and its descendants, which do not outlive this process. Thread-safe.
+ *
+ * <p>A thread polls the process table. A separate process group would be simpler, but it would take
+ * the terminal away from the command, and programs such as timeout(1) leave it.
+ */
 final class ProcessTree implements AutoCloseable {
-    /**
-     * Kills the command's tree if this process dies without closing the object, for example by
-     * SIGKILL. The script reads the command's PID, and then a line that dismisses it.
-     */
-    private static final String WATCHDOG =
-            """
-            trap '' HUP INT QUIT TERM
-            kill_tree() {
-                kill -STOP "$1"
-                for child in $(cat /proc/"$1"/task/*/children || pgrep -P "$1"); do
-                    kill_tree "$child"
-                done
-                kill -KILL "$1"
-            }
-            read -r pid && { read -r _ || kill_tree "$pid"; }
-            """;
+    private static final long MIN_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+    private static final long MAX_POLL_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** The pause after a poll, relative to its duration. Limits the cost on a large machine. */
+    private static final int PAUSE_FACTOR = 50;
+
+    private final boolean adoptsOrphans;
+    private final KillWatchdog watchdog;
+
+    /** The processes below this one that are older than the command, such as the watchdog. */
+    private final List<ProcessHandle> unrelated;
 
     private final Process command;
     private final CompletableFuture<?> commandExit;
-    private final OutputStream watchdog;
+    private final CompletableFuture<Void> exit = new CompletableFuture<>();
+    private final Thread poller =
+            Thread.ofPlatform().name("process-tree").daemon().unstarted(this::pollUntilExit);
 
-    /** Retains descendants, because they cannot be found after their parent has exited. */
-    private final Set<ProcessHandle> members = new LinkedHashSet<>();
+    @GuardedBy("this")
+    private Set<ProcessHandle> members = Set.of();
 
-    private ProcessTree(Process command, OutputStream watchdog) {
-        this.command = command;
-        this.commandExit = command.onExit();
-        this.watchdog = watchdog;
-        members.add(command.toHandle());
-    }
+    private volatile boolean killed;
 
-    static ProcessTree start(ProcessBuilder builder) throws IOException {
-        OutputStream watchdog =
-                new ProcessBuilder("/bin/sh", "-c", WATCHDOG, "flaredb-lock-watchdog")
-                        .redirectOutput(Redirect.DISCARD)
-                        .redirectError(Redirect.DISCARD)
-                        .start()
-                        .getOutputStream();
+    /**
+     * Starts a command.
+     *
+     * @param ownsProcess whether every later child of this process belongs to the command
+     */
+    ProcessTree(ProcessBuilder builder, boolean ownsProcess) throws IOException {
+        this.adoptsOrphans = ownsProcess && Subreaper.enable();
+        this.watchdog = new KillWatchdog(builder);
+        this.unrelated = ProcessHandle.current().descendants().toList();
         try {
-            ProcessTree tree = new ProcessTree(builder.start(), watchdog);
-            tree.sendToWatchdog(Long.toString(tree.command.pid()));
-            return tree;
+            this.command = builder.start();
         } catch (IOException e) {
             watchdog.close();
             throw e;
         }
+        this.commandExit = command.onExit();
+        poller.start();
+        commandExit.thenRun(() -> LockSupport.unpark(poller));
     }
 
     CompletableFuture<?> onCommandExit() {
         return commandExit;
+    }
+
+    /** Completes when the command and all its descendants have exited. */
+    CompletableFuture<?> onExit() {
+        return exit;
     }
 
     /** Returns the exit code of the command, or 128 plus the number of the signal that ended it. */
@@ -68,49 +74,84 @@ final class ProcessTree implements AutoCloseable {
         return command.exitValue();
     }
 
-    /** Sends SIGTERM to all processes. The future completes when they have exited. */
-    CompletableFuture<?> terminate() {
-        findDescendants();
-        members.forEach(ProcessHandle::destroy);
-        return CompletableFuture.allOf(
-                members.stream().map(ProcessHandle::onExit).toArray(CompletableFuture<?>[]::new));
+    /** Returns the IDs of the remaining processes. */
+    List<Long> pids() {
+        return poll().stream().map(ProcessHandle::pid).toList();
     }
 
-    /** Sends SIGKILL to all processes. */
+    /** Sends SIGTERM to all processes. */
+    void terminate() {
+        poll().forEach(ProcessHandle::destroy);
+    }
+
+    /** Sends SIGKILL to all processes, and to any that appear later. */
     void kill() {
-        findDescendants();
-        members.forEach(ProcessHandle::destroyForcibly);
+        killed = true;
+        poll().forEach(ProcessHandle::destroyForcibly);
+        LockSupport.unpark(poller);
     }
 
-    private void findDescendants() {
+    private void pollUntilExit() {
+        while (true) {
+            long startNanos = System.nanoTime();
+            // Before the poll, which can miss a process that the command starts meanwhile.
+            boolean commandExited = commandExit.isDone();
+            Set<ProcessHandle> remaining = poll();
+            if (commandExited && remaining.isEmpty()) {
+                exit.complete(null);
+                return;
+            }
+            long pauseNanos = PAUSE_FACTOR * (System.nanoTime() - startNanos);
+            if (killed) {
+                remaining.forEach(ProcessHandle::destroyForcibly);
+                pauseNanos = 0;
+            }
+            LockSupport.parkNanos(Math.clamp(pauseNanos, MIN_POLL_NANOS, MAX_POLL_NANOS));
+        }
+    }
+
+    /** Returns the processes, with parents before their children. */
+    private synchronized Set<ProcessHandle> poll() {
         Set<ProcessHandle> found = new LinkedHashSet<>();
-        for (ProcessHandle member : List.copyOf(members)) {
-            if (!found.contains(member) && member.isAlive()) {
-                member.descendants().forEach(found::add);
+        for (ProcessHandle root : roots()) {
+            if (!found.add(root)) {
+                continue;
+            }
+            if (adoptsOrphans && root.pid() != command.pid()) {
+                // It counts until the next poll, which finds any children that it has left.
+                Subreaper.reap(root);
+            }
+            if (root.isAlive()) {
+                root.descendants().forEach(found::add);
             }
         }
-        members.addAll(found);
-    }
-
-    private void sendToWatchdog(String line) {
-        try {
-            watchdog.write((line + '\n').getBytes(StandardCharsets.US_ASCII));
-            watchdog.flush();
-        } catch (IOException e) {
-            // The watchdog was killed. This process still supervises the command.
+        if (!found.equals(members)) {
+            members = found;
+            watchdog.report(found);
         }
+        return found;
     }
 
-    /** Dismisses the watchdog, unless the command is still running. */
+    @GuardedBy("this")
+    private List<ProcessHandle> roots() {
+        if (adoptsOrphans) {
+            return ProcessHandle.current()
+                    .children()
+                    .filter(child -> !unrelated.contains(child))
+                    .toList();
+        }
+        // An orphan is then known only from an earlier poll. A zombie is alive, but has no command.
+        return Stream.concat(Stream.of(command.toHandle()), members.stream())
+                .filter(member -> member.isAlive() && member.info().command().isPresent())
+                .toList();
+    }
+
+    /** Kills the remaining processes, without waiting for them. */
     @Override
-    public void close() {
-        if (!command.isAlive()) {
-            sendToWatchdog("done");
+    public synchronized void close() {
+        if (exit.isDone()) {
+            watchdog.dismiss();
         }
-        try {
-            watchdog.close();
-        } catch (IOException e) {
-            // The watchdog has already exited.
-        }
+        watchdog.close();
     }
 }

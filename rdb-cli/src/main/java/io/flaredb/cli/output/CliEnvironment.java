@@ -17,13 +17,25 @@ import picocli.CommandLine.Model.CommandSpec;
  * @param err receives diagnostics, in UTF-8
  * @param log receives the log of the whole process, which includes the events of other invocations
  *     that run in it
+ * @param ownsProcess whether the invocation is alone in its process
  */
 public record CliEnvironment(
         InputStream in,
         StdoutWriter out,
         PrintStream err,
         PrintStream log,
-        Map<String, String> variables) {
+        Map<String, String> variables,
+        boolean ownsProcess) {
+    /** Creates the environment of an invocation that shares its process. */
+    public CliEnvironment(
+            InputStream in,
+            StdoutWriter out,
+            PrintStream err,
+            PrintStream log,
+            Map<String, String> variables) {
+        this(in, out, err, log, variables, false);
+    }
+
     /** Implemented by the root command, so that every subcommand can find the environment. */
     public interface Provider {
         CliEnvironment environment();
@@ -44,6 +56,7 @@ public record CliEnvironment(
                 new StdoutWriter(new FileOutputStream(FileDescriptor.out)),
                 stderr,
                 stderr,
-                System.getenv());
+                System.getenv(),
+                true);
     }
 }

@@ -15,6 +15,7 @@ import io.flaredb.it.process.Installation;
 import io.flaredb.it.process.SingleNodeCluster;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
@@ -22,6 +23,8 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests how {@code flaredb lock} reacts to signals and to an unreachable store. */
 @Tag("full")
@@ -73,6 +76,45 @@ class LockIT {
     }
 
     @Test
+    void holdsTheLockUntilADaemonOfTheCommandHasExited() {
+        try (FlareProcess holder =
+                holdInOwnGroup("daemon", "env -i setsid sleep 600 & echo - $! -; exit 7")) {
+            try {
+                holder.awaitStderr("waiting for its descendants");
+                assertThat(countKeys("daemon")).isOne();
+            } finally {
+                ProcessHandle.of(field(holder, 1)).ifPresent(ProcessHandle::destroy);
+            }
+
+            assertThat(holder.awaitExit().exitCode()).isEqualTo(7);
+            assertThat(countKeys("daemon")).isZero();
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"INT", "HUP", "KILL"})
+    void signalToTheProcessGroupStopsAWorkerOutsideTheGroup(String signal) throws Exception {
+        String script = "(setsid sh -c 'echo $0 $$ -; exec sleep 600' $PPID &); sleep 600";
+        try (FlareProcess holder = holdInOwnGroup(signal, script)) {
+            ProcessHandle worker = ProcessHandle.of(field(holder, 1)).orElseThrow();
+            try {
+                new ProcessBuilder("kill", "-s", signal, "--", "-" + field(holder, 0))
+                        .start()
+                        .waitFor();
+
+                if (signal.equals("KILL")) {
+                    awaitExitOfChild(holder);
+                } else {
+                    await().atMost(FlareProcess.DEADLINE).until(() -> countKeys(signal) == 0);
+                    assertThat(worker.isAlive()).isFalse();
+                }
+            } finally {
+                worker.destroyForcibly();
+            }
+        }
+    }
+
+    @Test
     void pausedHolderIsFencedAndStopsItsCommandWhenItResumes() throws Exception {
         try (FlareProcess holder = hold("pause", "4s")) {
             holder.pause();
@@ -115,6 +157,16 @@ class LockIT {
 
     private static FlareProcess hold(String name, String ttl) {
         FlareProcess holder = lock(name, ttl);
+        await().atMost(FlareProcess.DEADLINE).until(() -> holder.stdoutLines() > 0);
+        return holder;
+    }
+
+    private static FlareProcess holdInOwnGroup(String name, String script) {
+        List<String> command = new ArrayList<>(List.of("setsid", "env", "--default-signal"));
+        command.addAll(
+                Installation.flaredb("lock", name, "--ttl", "10m", "--", "sh", "-c", script));
+        FlareProcess holder =
+                FlareProcess.start(command, Map.of("FLAREDB_PD", cluster.pdAddress()));
         await().atMost(FlareProcess.DEADLINE).until(() -> holder.stdoutLines() > 0);
         return holder;
     }
