@@ -3,8 +3,10 @@ package io.flaredb.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import com.google.common.collect.Lists;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.CasOperation;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
@@ -27,6 +29,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -144,6 +147,28 @@ class LeaseFailoverTest {
     }
 
     @Test
+    void keysAreGoneWhenARevocationFindsTheLeaseEnded() {
+        LeaseId lease = db.leases().grantUnmanaged(Duration.ofHours(1));
+        List<CasOperation> puts =
+                IntStream.range(0, 20_000)
+                        .mapToObj(i ->
+                                CasOperation.put(
+                                        Bytes.utf8("attached/" + i),
+                                        Bytes.EMPTY,
+                                        Expiry.lease(lease)))
+                        .toList();
+        Lists.partition(puts, 1_000).forEach(db.cas()::batch);
+
+        Stream.generate(() -> db.leases().async().revoke(lease))
+                .limit(2)
+                .map(revoked ->
+                        revoked.exceptionally(_ -> null)
+                                .thenCompose(_ -> db.cas().async().count(KEYS)))
+                .toList()
+                .forEach(keysLeft -> assertThat(keysLeft.join()).isZero());
+    }
+
+    @Test
     void revocationCompletesWhileTheLeaderOfTheKeysChanges() {
         moveLeader(KEYS.startInclusive(), 0);
         LeaseId lease = db.leases().grantUnmanaged(Duration.ofHours(1));
@@ -161,7 +186,7 @@ class LeaseFailoverTest {
         assertThat(db.cas().count(KEYS)).isZero();
     }
 
-    /** Scenarios 10 and 11: leader changes neither end a lease early nor restart its TTL. */
+    /** Scenarios 10 and 11: leader changes neither end a lease early nor keep it forever. */
     @Test
     void leaseExpiresAfterItsLastRenewalWhileLeadersKeepChanging() {
         LeaseId lease = db.leases().grantUnmanaged(Duration.ofSeconds(2));

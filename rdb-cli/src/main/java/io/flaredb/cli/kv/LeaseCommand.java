@@ -9,6 +9,7 @@ import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.LeaseEndedException;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.lease.LeaseInfo;
@@ -104,9 +105,11 @@ public final class LeaseCommand extends CommandGroup {
             footer = {
                 "%nPrints the lease's TTL after the first renewal. Stopping the command does not revoke the lease; it then expires after its TTL.",
                 ENDED_HELP,
-                "Exit code 5: the lease could not be renewed in time and may have ended."
+                "Exit code 5: the first renewal failed. Later ones are retried through an outage."
             })
     static final class KeepAlive extends ExistingLeaseCommand {
+        private static final Duration RETRY_DELAY = Duration.ofMillis(100);
+
         @Option(names = "--once", description = "Renew the lease once and exit.")
         private boolean once;
 
@@ -123,13 +126,22 @@ public final class LeaseCommand extends CommandGroup {
                     CountDownLatch lost = new CountDownLatch(1);
                     lease.onLost(lost::countDown);
                     lost.await();
-                    // A lease can outlast a missed renewal, because it expires late during an
-                    // outage.
-                    lease = leases.keepAlive(id);
+                    lease = resume(leases, id);
                 }
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 return ExitCode.OK;
+            }
+        }
+
+        /** Retries through an outage, after which the lease gets a grace period. */
+        private static Lease resume(Leases leases, LeaseId id) throws InterruptedException {
+            while (true) {
+                try {
+                    return leases.keepAlive(id);
+                } catch (UnavailableException e) {
+                    Thread.sleep(RETRY_DELAY);
+                }
             }
         }
 

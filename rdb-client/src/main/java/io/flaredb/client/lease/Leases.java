@@ -24,9 +24,10 @@ import java.util.Optional;
  * }</pre>
  *
  * <p>Leases are durable and replicated. A lease never expires early, and an ended lease never
- * returns. Only the user that was granted a lease, or a cluster administrator, may renew, revoke or
- * inspect it; other users get {@link AccessDeniedException}. Timeouts, errors, retries, interrupts
- * and thread safety are the same as in {@link RawKv}.
+ * returns. After an outage of the cluster, it gets a grace period of at least 5 s in which it can
+ * be renewed. Only the user that was granted a lease, or a cluster administrator, may renew, revoke
+ * or inspect it; other users get {@link AccessDeniedException}. Timeouts, errors, retries,
+ * interrupts and thread safety are the same as in {@link RawKv}.
  */
 public interface Leases {
     /**
@@ -69,7 +70,7 @@ public interface Leases {
      * region deletes its keys separately. A region that is unavailable deletes them when it
      * recovers; this method then fails with {@link OutcomeUnknownException}.
      *
-     * @throws LeaseEndedException if the lease had already ended
+     * @throws LeaseEndedException if the lease had already ended; its keys are then gone too
      * @throws OutcomeUnknownException if the outcome is unknown; {@code resolve()} then returns
      *     {@link WriteOutcome.Written} if this call ended the lease, or {@link
      *     WriteOutcome.NotApplied}

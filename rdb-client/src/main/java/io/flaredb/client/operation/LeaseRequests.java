@@ -94,7 +94,7 @@ public final class LeaseRequests {
                 .send(ids);
     }
 
-    /** Ends a lease, and then deletes its keys in all regions. */
+    /** Ends a lease, and then deletes its keys in all regions, even if it had already ended. */
     public CompletableFuture<LeaseRevokeResponse> revoke(Bytes id) {
         return kv.write(
                         new KvWrite<>(
@@ -107,21 +107,22 @@ public final class LeaseRequests {
                                                 .setLeaseId(toProto(id))
                                                 .build(),
                                 response -> response,
-                                response ->
-                                        response.hasLeaseEnded()
-                                                ? new WriteOutcome.NotApplied()
-                                                : new WriteOutcome.Written()),
+                                LeaseRequests::outcomeOf),
                         deadline)
                 .exceptionallyCompose(error ->
                         CompletableFuture.failedFuture(
                                 releasingOnResolve(id, Futures.unwrap(error))))
                 .thenCompose(response ->
-                        response.hasLeaseEnded()
-                                ? CompletableFuture.completedFuture(response)
-                                : releaseRevoked(id).thenApply(written -> response));
+                        releaseEnded(id, outcomeOf(response)).thenApply(outcome -> response));
     }
 
-    /** Makes the resolution of a revocation also delete the keys if the revocation was applied. */
+    private static WriteOutcome outcomeOf(LeaseRevokeResponse response) {
+        return response.hasLeaseEnded()
+                ? new WriteOutcome.NotApplied()
+                : new WriteOutcome.Written();
+    }
+
+    /** Makes the resolution of a revocation also delete the keys if the lease has ended. */
     private Throwable releasingOnResolve(Bytes id, Throwable failure) {
         if (!(failure instanceof OutcomeUnknownException unknown)) {
             return failure;
@@ -135,24 +136,25 @@ public final class LeaseRequests {
                                         CompletableFuture.failedFuture(
                                                 releasingOnResolve(id, Futures.unwrap(error))))
                                 .thenCompose(outcome ->
-                                        outcome instanceof WriteOutcome.Written
-                                                ? new LeaseRequests(kv, deadline.renewed())
-                                                        .releaseRevoked(id)
-                                                : CompletableFuture.completedFuture(outcome)));
+                                        new LeaseRequests(kv, deadline.renewed())
+                                                .releaseEnded(id, outcome)));
     }
 
-    private CompletableFuture<WriteOutcome> releaseRevoked(Bytes id) {
+    /** Waits until the lease's keys are deleted, if it has ended, and returns {@code outcome}. */
+    private CompletableFuture<WriteOutcome> releaseEnded(Bytes id, WriteOutcome outcome) {
         return release(id, KeyRange.ALL)
                 .handle((released, error) -> {
                     if (error == null) {
-                        return new WriteOutcome.Written();
+                        return outcome;
                     }
                     Throwable cause = Futures.unwrap(error);
                     throw new OutcomeUnknownException(
-                            "the lease is revoked, but some of its keys may exist until their regions are available: "
+                            "some keys of the lease may exist until their regions are available: "
                                     + cause.getMessage(),
                             cause,
-                            () -> new LeaseRequests(kv, deadline.renewed()).releaseRevoked(id));
+                            () ->
+                                    new LeaseRequests(kv, deadline.renewed())
+                                            .releaseEnded(id, outcome));
                 });
     }
 

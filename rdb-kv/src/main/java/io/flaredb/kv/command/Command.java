@@ -245,8 +245,10 @@ public sealed interface Command {
     /**
      * Ends each of the leases whose deadline has passed. A lease that has since been renewed
      * remains. The result is {@link CommandResult.Written}.
+     *
+     * @param lastOutage a lease that has not been renewed since may get a grace period instead
      */
-    record ExpireLeases(List<Bytes> leaseIds) implements LeaseCommand {
+    record ExpireLeases(List<Bytes> leaseIds, Outage lastOutage) implements LeaseCommand {
         public ExpireLeases {
             leaseIds = List.copyOf(leaseIds);
             leaseIds.forEach(KeyExpiry.Attached::checkLeaseId);

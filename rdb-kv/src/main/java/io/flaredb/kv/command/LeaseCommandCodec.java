@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * grant lease    [u8 36][u64 ID prefix][u64 TTL ms][u32 owner limit][u32 region limit][owner]
  * renew leases   [u8 37][u32 count] count x [lease ID, 16 bytes] [requester]
  * revoke lease   [u8 38][lease ID, 16 bytes][requester]
- * expire leases  [u8 39][u32 count] count x [lease ID, 16 bytes]
+ * expire leases  [u8 39][u32 count] count x [lease ID, 16 bytes] [u64 outage end][u64 duration ms]
  * </pre>
  *
  * <p>A name is UTF-8 and extends to the end of the command. An empty requester is an administrator.
@@ -39,7 +39,7 @@ final class LeaseCommandCodec {
                     idsSize(leaseIds) + encode(requester).length;
             case Command.RevokeLease(var leaseId, var requester) ->
                     leaseId.size() + encode(requester).length;
-            case Command.ExpireLeases(var leaseIds) -> idsSize(leaseIds);
+            case Command.ExpireLeases(var leaseIds, _) -> idsSize(leaseIds) + 2 * Long.BYTES;
         };
     }
 
@@ -56,7 +56,10 @@ final class LeaseCommandCodec {
                     putIds(out.put(RENEW), leaseIds).put(encode(requester));
             case Command.RevokeLease(var leaseId, var requester) ->
                     out.put(REVOKE).put(leaseId.unsafeArray()).put(encode(requester));
-            case Command.ExpireLeases(var leaseIds) -> putIds(out.put(EXPIRE), leaseIds);
+            case Command.ExpireLeases(var leaseIds, var outage) ->
+                    putIds(out.put(EXPIRE), leaseIds)
+                            .putLong(outage.endMillis())
+                            .putLong(outage.durationMillis());
         };
     }
 
@@ -68,7 +71,8 @@ final class LeaseCommandCodec {
                             in.getLong(), in.getLong(), in.getInt(), in.getInt(), getName(in));
             case RENEW -> new Command.RenewLeases(getIds(in), getRequester(in));
             case REVOKE -> new Command.RevokeLease(CommandCodec.getLeaseId(in), getRequester(in));
-            case EXPIRE -> new Command.ExpireLeases(getIds(in));
+            case EXPIRE ->
+                    new Command.ExpireLeases(getIds(in), new Outage(in.getLong(), in.getLong()));
             default -> throw new IllegalArgumentException("tag " + tag + " is not a lease command");
         };
     }

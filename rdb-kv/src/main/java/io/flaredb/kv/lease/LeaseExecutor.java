@@ -4,6 +4,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.Outage;
 import io.flaredb.storage.cas.KeyExpiry;
 import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.RegionVariable;
@@ -48,7 +49,7 @@ public final class LeaseExecutor {
             case Command.GrantLease grant -> grant(grant);
             case Command.RenewLeases(var leaseIds, var requester) -> renew(leaseIds, requester);
             case Command.RevokeLease(var leaseId, var requester) -> revoke(leaseId, requester);
-            case Command.ExpireLeases(var leaseIds) -> expire(leaseIds);
+            case Command.ExpireLeases(var leaseIds, var outage) -> expire(leaseIds, outage);
         };
     }
 
@@ -104,7 +105,8 @@ public final class LeaseExecutor {
         counts.add(grant.owner(), 1);
         put(
                 leaseId,
-                new LeaseRecord(grant.ttlMillis(), deadlineAfter(grant.ttlMillis()), grant.owner()),
+                new LeaseRecord(
+                        grant.ttlMillis(), deadlineAfter(grant.ttlMillis()), 0, grant.owner()),
                 LeaseUpdate.Kind.GRANTED);
         return new CommandResult.LeaseGranted(leaseId);
     }
@@ -125,7 +127,10 @@ public final class LeaseExecutor {
                 put(
                         leaseId,
                         new LeaseRecord(
-                                lease.ttlMillis(), deadlineAfter(lease.ttlMillis()), lease.owner()),
+                                lease.ttlMillis(),
+                                deadlineAfter(lease.ttlMillis()),
+                                0,
+                                lease.owner()),
                         LeaseUpdate.Kind.RENEWED));
         return new CommandResult.LeasesRenewed(
                 leaseIds.stream()
@@ -146,13 +151,19 @@ public final class LeaseExecutor {
         return WRITTEN;
     }
 
-    private CommandResult expire(List<Bytes> leaseIds) {
+    private CommandResult expire(List<Bytes> leaseIds, Outage lastOutage) {
         leaseIds.forEach(this::checkInRegion);
         long nowMillis = batch.variable(RegionVariable.REGION_TIME);
         for (Bytes leaseId : leaseIds) {
             LeaseRecord lease = find(leaseId);
-            if (lease != null && lease.deadline().hasPassed(nowMillis)) {
+            if (lease == null || !lease.deadline().hasPassed(nowMillis)) {
+                continue;
+            }
+            LeaseRecord extended = lease.extendedAfter(lastOutage);
+            if (extended.deadline().hasPassed(nowMillis)) {
                 end(leaseId, lease, LeaseUpdate.Kind.EXPIRED);
+            } else {
+                put(leaseId, extended, LeaseUpdate.Kind.EXTENDED);
             }
         }
         return WRITTEN;

@@ -1,6 +1,7 @@
 package io.flaredb.kv.lease;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.kv.command.Outage;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.cas.KeyExpiry;
 import java.nio.ByteBuffer;
@@ -11,13 +12,21 @@ import org.jspecify.annotations.Nullable;
  * The stored state of a live lease. An ended lease has no record.
  *
  * <pre>
- * [u64 TTL ms][u64 deadline in region time][owner, UTF-8]
+ * [u64 TTL ms][u64 deadline in region time][u8 extensions][owner, UTF-8]
  * </pre>
  *
+ * @param extensions the number of grace periods since the grant or the last renewal
  * @param owner the name of the user that was granted the lease; empty if the caller was not a user
  */
-public record LeaseRecord(long ttlMillis, KeyExpiry.Deadline deadline, String owner) {
-    private static final int HEADER_BYTES = 2 * Long.BYTES;
+public record LeaseRecord(
+        long ttlMillis, KeyExpiry.Deadline deadline, int extensions, String owner) {
+    private static final int HEADER_BYTES = 2 * Long.BYTES + 1;
+
+    /** Long enough for a client to reconnect and to find the new leader. */
+    private static final long MIN_GRACE_MILLIS = 5_000;
+
+    /** Without a limit, repeated elections would keep a dead client's lease (etcd-io/etcd#9395). */
+    private static final int MAX_EXTENSIONS = 3;
 
     /**
      * Decodes a value of the column family {@code leases}.
@@ -32,6 +41,7 @@ public record LeaseRecord(long ttlMillis, KeyExpiry.Deadline deadline, String ow
         return new LeaseRecord(
                 in.getLong(),
                 new KeyExpiry.Deadline(in.getLong()),
+                Byte.toUnsignedInt(in.get()),
                 StandardCharsets.UTF_8.decode(in).toString());
     }
 
@@ -44,12 +54,31 @@ public record LeaseRecord(long ttlMillis, KeyExpiry.Deadline deadline, String ow
         return requester == null || requester.equals(owner);
     }
 
+    /**
+     * Returns this lease with a grace period after an outage, or unchanged if it gets none. The
+     * period is as long as the outage or the TTL, whichever is shorter, but at least 5 s.
+     */
+    LeaseRecord extendedAfter(Outage outage) {
+        boolean renewedSince =
+                extensions == 0 && deadline.regionTimeMillis() - ttlMillis >= outage.endMillis();
+        if (renewedSince || extensions >= MAX_EXTENSIONS) {
+            return this;
+        }
+        long graceMillis = Math.max(MIN_GRACE_MILLIS, Math.min(outage.durationMillis(), ttlMillis));
+        return new LeaseRecord(
+                ttlMillis,
+                KeyExpiry.Deadline.after(outage.endMillis(), graceMillis),
+                extensions + 1,
+                owner);
+    }
+
     Bytes encode() {
         byte[] name = owner.getBytes(StandardCharsets.UTF_8);
         return Bytes.wrap(
                 ByteBuffer.allocate(HEADER_BYTES + name.length)
                         .putLong(ttlMillis)
                         .putLong(deadline.regionTimeMillis())
+                        .put((byte) extensions)
                         .put(name)
                         .array());
     }

@@ -12,6 +12,8 @@ public record LeaseUpdate(Bytes leaseId, Kind kind, long deadlineMillis) {
     public enum Kind {
         GRANTED,
         RENEWED,
+        /** The lease got a grace period after an outage. */
+        EXTENDED,
         REVOKED,
         EXPIRED
     }

@@ -9,6 +9,7 @@ import io.flaredb.kv.StateMachineFixture;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.CommandResult;
+import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.session.DedupResult;
 import io.flaredb.storage.cas.CasStep;
@@ -50,7 +51,11 @@ class LeaseCommandsTest extends StateMachineFixture {
     }
 
     private boolean survivesExpiry(long millis, Bytes lease) {
-        at(millis, new Command.ExpireLeases(List.of(lease)));
+        return survivesExpiry(millis, lease, Outage.NONE);
+    }
+
+    private boolean survivesExpiry(long millis, Bytes lease, Outage outage) {
+        at(millis, new Command.ExpireLeases(List.of(lease), outage));
         return engine.getLease(lease) != null;
     }
 
@@ -76,6 +81,29 @@ class LeaseCommandsTest extends StateMachineFixture {
         assertThat(survivesExpiry(1_150, lease)).isTrue();
         assertThat(survivesExpiry(2_200, lease)).isTrue();
         assertThat(survivesExpiry(2_201, lease)).isFalse();
+    }
+
+    @Test
+    void leaseGetsThreeGracePeriodsPerRenewal() {
+        Bytes lease = grant(1, "alice");
+        assertThat(survivesExpiry(10_000, lease, new Outage(10_000, 9_000))).isTrue();
+        assertThat(at(11_000, renew(lease))).isEqualTo(renewed(TTL));
+
+        for (long now = 20_000; now <= 32_000; now += 6_000) {
+            assertThat(survivesExpiry(now, lease, new Outage(now, 0))).isTrue();
+            engine.replicas().flush();
+            reopen();
+        }
+        assertThat(survivesExpiry(37_000, lease, new Outage(37_000, 0))).isTrue();
+        assertThat(survivesExpiry(37_001, lease, new Outage(37_001, 0))).isFalse();
+    }
+
+    @Test
+    void leaseThatWasRenewedAfterAnOutageGetsNoGracePeriod() {
+        Bytes lease = grant(1, "alice");
+        assertThat(at(10_000, renew(lease))).isEqualTo(renewed(TTL));
+
+        assertThat(survivesExpiry(11_001, lease, new Outage(10_000, 9_000))).isFalse();
     }
 
     @Test

@@ -91,7 +91,9 @@ class RaftCommandCodecTest {
                 new RaftCommand.Write(
                         new Command.RenewLeases(List.of(Bytes.wrap(new byte[16])), "alice")),
                 new RaftCommand.Write(new Command.RevokeLease(Bytes.wrap(new byte[16]), null)),
-                new RaftCommand.Write(new Command.ExpireLeases(List.of(Bytes.wrap(new byte[16])))),
+                new RaftCommand.Write(
+                        new Command.ExpireLeases(
+                                List.of(Bytes.wrap(new byte[16])), new Outage(9, 2))),
                 new RaftCommand.RenewVersions(List.of(KEY, Bytes.utf8("other"))),
                 new RaftCommand.ExpireAllSessions(1_700_000_000_000L),
                 new RaftCommand.UpdateRegion(Bytes.utf8("region")),

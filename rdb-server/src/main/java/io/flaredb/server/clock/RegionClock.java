@@ -1,6 +1,7 @@
 package io.flaredb.server.clock;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.kv.command.Outage;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -9,7 +10,7 @@ import java.util.concurrent.TimeUnit;
  * <p>The estimate is the last time that another leader logged, plus the time that has elapsed on
  * this store since the replica applied it. The entry was applied after it was stamped, so the
  * estimate can be behind that leader's clock but not ahead of it. A replica that becomes the leader
- * continues from its estimate. An election therefore neither restarts nor stops a TTL.
+ * continues from its estimate. An election therefore does not restart a TTL.
  *
  * <p>Commands do not read this clock. {@code RegionPeer} stamps every proposal that needs the time.
  */
@@ -20,13 +21,16 @@ public final class RegionClock {
     @GuardedBy("this")
     private long offsetNanos;
 
-    /** The last term in which this replica stamped an entry, or 0. */
+    /** The last term that this replica is known to have led, or 0. */
     @GuardedBy("this")
     private long ownTerm;
 
     /** The highest time in the stored state and in the applied stamps. */
     @GuardedBy("this")
     private long loggedMillis;
+
+    @GuardedBy("this")
+    private Outage lastOutage = Outage.NONE;
 
     /** Creates the clock of a replica. Call {@link #resetTo} before the replica starts. */
     public RegionClock(ElapsedClock elapsed) {
@@ -40,9 +44,28 @@ public final class RegionClock {
 
     /** Returns the time for a log entry of a term that this replica leads. It is never 0. */
     public synchronized long stamp(long term) {
-        ownTerm = Math.max(ownTerm, term);
+        beginTerm(term);
         elapsed.markUsed();
         return Math.max(1, nowMillis());
+    }
+
+    /** Records that this replica leads a term, which ends an outage. Idempotent. */
+    public synchronized void beginTerm(long term) {
+        if (term > ownTerm) {
+            ownTerm = term;
+            recordOutageSince(loggedMillis);
+        }
+    }
+
+    /** Records that the region could not commit writes from a region time until now. */
+    public synchronized void recordOutageSince(long startMillis) {
+        long now = nowMillis();
+        lastOutage = new Outage(now, Math.max(0, now - startMillis));
+    }
+
+    /** Returns the last election or stall that this replica has seen as the leader. */
+    public synchronized Outage lastOutage() {
+        return lastOutage;
     }
 
     /**

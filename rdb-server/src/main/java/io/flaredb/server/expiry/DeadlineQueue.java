@@ -127,6 +127,11 @@ final class DeadlineQueue implements DeadlineSource.ChangeListener {
         return Math.min(firstMillis(), horizonMillis);
     }
 
+    /** Returns how long ago the earliest queued or dropped deadline passed, or 0. */
+    synchronized long lagMillis(long nowMillis) {
+        return horizonMillis == 0 ? 0 : Math.max(0, nowMillis - nearestMillis());
+    }
+
     /**
      * Begins a scan if the horizon is near and at least half of the budget is free. The caller must
      * then {@link #offer} every stored deadline, or call {@link #invalidate}.

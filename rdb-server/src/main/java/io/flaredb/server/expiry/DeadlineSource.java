@@ -43,7 +43,7 @@ public interface DeadlineSource {
     @Nullable Bytes scan(KeyRange range, int limit, ObjLongConsumer<Bytes> each);
 
     /** Returns the command that deletes those of the entries whose deadlines have passed. */
-    RaftCommand expire(List<Bytes> keys);
+    RaftCommand expire(RegionPeer region, List<Bytes> keys);
 
     /** Returns the maximum number of keys that {@link #expire} accepts. */
     int maxKeys();

@@ -107,7 +107,7 @@ final class DeadlineTracker implements AutoCloseable {
     }
 
     private void propose(List<Bytes> due, long nowMillis) {
-        RaftCommand command = source.expire(due);
+        RaftCommand command = source.expire(region, due);
         if (!region.hasSpaceFor(command)) {
             startOver();
             return;

@@ -33,7 +33,7 @@ final class ExpiryMetrics {
                 kind);
         group.gauge(
                 "flaredb.expiry.lag.seconds",
-                "How long ago the oldest queued deadline passed",
+                "How long ago the oldest pending deadline passed",
                 () -> lagMillis / 1000.0,
                 "kind",
                 kind);

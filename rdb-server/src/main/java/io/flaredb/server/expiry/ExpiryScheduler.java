@@ -35,8 +35,11 @@ import org.slf4j.LoggerFactory;
 public final class ExpiryScheduler implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(ExpiryScheduler.class);
 
+    /** The torture test sets the property, so that the queues overflow. */
     private static final long DEFAULT_BUDGET_BYTES =
-            Math.min(256L << 20, Runtime.getRuntime().maxMemory() / 16);
+            Long.getLong(
+                    "flaredb.expiry.budgetBytes",
+                    Math.min(256L << 20, Runtime.getRuntime().maxMemory() / 16));
 
     /** Deadlines that pass within this time share a log entry. */
     private static final long MIN_WAIT_MILLIS = 10;
@@ -48,6 +51,9 @@ public final class ExpiryScheduler implements AutoCloseable {
     private static final long NEAR_DEADLINE_MILLIS = 60_000;
     private static final long NEAR_TICK_MILLIS = 1_000;
     private static final long FAR_TICK_MILLIS = 10_000;
+
+    /** A tick that takes longer to commit shows an outage, such as a stalled disk. */
+    private static final long STALL_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
     private static final RaftCommand TICK = new RaftCommand.Tick();
@@ -76,6 +82,7 @@ public final class ExpiryScheduler implements AutoCloseable {
         final long term;
         final List<DeadlineTracker> trackers; // one per source
         CompletableFuture<?> tick = CompletableFuture.completedFuture(null);
+        long tickStartNanos;
 
         LedRegion(long term, List<DeadlineTracker> trackers) {
             this.term = term;
@@ -147,6 +154,7 @@ public final class ExpiryScheduler implements AutoCloseable {
         long[] queued = new long[sources.size()];
         long[] lagMillis = new long[sources.size()];
         for (Map.Entry<RegionPeer, LedRegion> entry : led.entrySet()) {
+            detectStall(entry.getKey(), entry.getValue());
             long now = entry.getKey().clock().nowMillis();
             for (int i = 0; i < sources.size(); i++) {
                 DeadlineTracker tracker = entry.getValue().trackers.get(i);
@@ -155,7 +163,7 @@ public final class ExpiryScheduler implements AutoCloseable {
                 long untilFirst = tracker.queue().firstMillis() - now;
                 waitMillis = Math.min(waitMillis - 1, untilFirst) + 1;
                 queued[i] += tracker.queue().size();
-                lagMillis[i] = Math.max(lagMillis[i], -untilFirst);
+                lagMillis[i] = Math.max(lagMillis[i], tracker.queue().lagMillis(now));
             }
             tickIfDue(entry.getKey(), entry.getValue(), now);
         }
@@ -177,6 +185,7 @@ public final class ExpiryScheduler implements AutoCloseable {
             if (current.role() == GroupState.Role.LEADER
                     && !led.containsKey(region)
                     && loggedMillis(region) != 0) {
+                region.clock().beginTerm(current.term());
                 List<DeadlineTracker> trackers = new ArrayList<>();
                 for (int i = 0; i < sources.size(); i++) {
                     trackers.add(
@@ -209,6 +218,12 @@ public final class ExpiryScheduler implements AutoCloseable {
         queues.forEach(queue -> queue.setBudget(budgetBytes / Math.max(1, inUse)));
     }
 
+    private void detectStall(RegionPeer region, LedRegion state) {
+        if (!state.tick.isDone() && System.nanoTime() - state.tickStartNanos > STALL_NANOS) {
+            region.clock().recordOutageSince(loggedMillis(region));
+        }
+    }
+
     private void tickIfDue(RegionPeer region, LedRegion state, long nowMillis) {
         long nearest = state.nearestMillis();
         long interval =
@@ -216,6 +231,7 @@ public final class ExpiryScheduler implements AutoCloseable {
         if (nearest != DeadlineSource.NEVER
                 && nowMillis - loggedMillis(region) >= interval
                 && state.tick.isDone()) {
+            state.tickStartNanos = System.nanoTime();
             state.tick = tick(region);
         }
     }

@@ -64,7 +64,7 @@ public final class KeyDeadlineSource implements DeadlineSource {
     }
 
     @Override
-    public RaftCommand expire(List<Bytes> keys) {
+    public RaftCommand expire(RegionPeer region, List<Bytes> keys) {
         return new RaftCommand.Expire(keys);
     }
 

@@ -59,8 +59,9 @@ public final class LeaseDeadlineSource implements DeadlineSource {
     }
 
     @Override
-    public RaftCommand expire(List<Bytes> leaseIds) {
-        return new RaftCommand.Write(new Command.ExpireLeases(leaseIds));
+    public RaftCommand expire(RegionPeer region, List<Bytes> leaseIds) {
+        return new RaftCommand.Write(
+                new Command.ExpireLeases(leaseIds, region.clock().lastOutage()));
     }
 
     @Override

@@ -44,6 +44,7 @@ class DeadlineQueueTest {
         queue.removeRange(KeyRange.ALL);
 
         assertThat(queue.nearestMillis()).isEqualTo(1_000_000);
+        assertThat(queue.lagMillis(1_000_007)).isEqualTo(7);
         assertThat(queue.tryBeginScan(0)).isFalse();
         assertThat(queue.tryBeginScan(1_000_000 - DeadlineQueue.SCAN_LEAD_MILLIS)).isTrue();
     }

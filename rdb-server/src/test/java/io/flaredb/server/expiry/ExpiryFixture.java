@@ -50,7 +50,7 @@ final class ExpiryFixture implements AutoCloseable {
         advance(1); // a stamp is never 0
     }
 
-    private void start(long id) {
+    void start(long id) {
         Clocks own = new Clocks(new AtomicLong(), new AtomicLong(id << 50));
         clocks.put(id, own);
         TimeSource clock =
@@ -59,6 +59,10 @@ final class ExpiryFixture implements AutoCloseable {
                         own.nanos()::get);
         ServerEnvironment environment = ServerEnvironment.DEFAULT.withClock(clock);
         stores.start(id, id == 1 ? environment.withMeterRegistry(meters) : environment);
+    }
+
+    void stop(long id) {
+        stores.stop(id);
     }
 
     void restart(long id) {

@@ -196,7 +196,12 @@ final class ExpiryClient {
         lease.lifetime.recordRevocationStart(executor.nanos());
         Supplier<Boolean> revoke =
                 () -> {
-                    db.leases().revoke(lease.id);
+                    try {
+                        db.leases().revoke(lease.id);
+                    } catch (LeaseEndedException e) {
+                        lease.lifetime.recordRevocationEnd(executor.nanos());
+                        throw e;
+                    }
                     return true;
                 };
         if (withLease(Kind.LEASE_REVOKE, lease.id, lease.lifetime, revoke)

@@ -10,6 +10,7 @@ import io.flaredb.fuzz.harness.FuzzTarget;
 import io.flaredb.kv.apply.KvStateMachine;
 import io.flaredb.kv.command.ClientRequestId;
 import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.Outage;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
 import io.flaredb.storage.DataCorruptionException;
@@ -75,7 +76,7 @@ public final class RaftCommandTarget implements FuzzTarget, KvStateMachine.Admin
                         new Command.GrantLease(0, 9, 1, 2, "user"),
                         new Command.RenewLeases(List.of(lease), "user"),
                         new Command.RevokeLease(lease, null),
-                        new Command.ExpireLeases(List.of(lease)),
+                        new Command.ExpireLeases(List.of(lease), new Outage(9, 2)),
                         new Command.CasBatch(
                                 List.of(
                                         new CasStep.Swap(key, 0, value),
