@@ -17,6 +17,7 @@ import io.flaredb.cli.dev.DevCommand;
 import io.flaredb.cli.kv.CasCommand;
 import io.flaredb.cli.kv.LeaseCommand;
 import io.flaredb.cli.kv.RawCommand;
+import io.flaredb.cli.kv.RegisterCommand;
 import io.flaredb.cli.kv.TsoCommand;
 import io.flaredb.cli.kv.WatchCommand;
 import io.flaredb.cli.lock.ElectCommand;
@@ -51,6 +52,7 @@ final class Subcommands {
                     WatchCommand.class,
                     LockCommand.class,
                     ElectCommand.class,
+                    RegisterCommand.class,
                     TsoCommand.class,
                     StatusCommand.class,
                     HealthCommand.class,

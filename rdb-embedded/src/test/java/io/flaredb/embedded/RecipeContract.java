@@ -21,6 +21,7 @@ import io.flaredb.client.recipe.Election;
 import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.Leadership;
 import io.flaredb.client.recipe.PrefixCache;
+import io.flaredb.client.recipe.Registration;
 import io.flaredb.client.watch.Watch;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -285,6 +286,46 @@ abstract class RecipeContract {
         assertThatThrownBy(() -> db.recipes().cache(utf8("services/"), 100))
                 .isInstanceOf(RequestRejectedException.class)
                 .hasMessageContaining("limit of 100 bytes");
+    }
+
+    @Test
+    void registrationRestoresItsKeyUntilItIsClosed() {
+        Bytes key = utf8("instances/restored");
+        Registration registration = otherClient().recipes().register(key, utf8("a"), LONG_TTL);
+        assertThat(registration.isRegistered()).isTrue();
+
+        db.cas().delete(key, db.cas().get(key).orElseThrow().version());
+        awaitTrue(() -> db.cas().get(key).isPresent());
+        db.leases().revoke(db.cas().get(key).orElseThrow().lease().orElseThrow());
+        awaitTrue(() -> db.cas().get(key).isPresent() && registration.isRegistered());
+
+        registration.close();
+        assertThat(db.cas().get(key)).isEmpty();
+        assertThat(registration.isRegistered()).isFalse();
+    }
+
+    @Test
+    void laterRegistrationReplacesAnEarlierOneWithoutAGap() {
+        Bytes key = utf8("instances/replaced");
+        Registration first = db.recipes().register(key, utf8("old"), LONG_TTL);
+        try (Registration second = otherClient().recipes().register(key, utf8("new"), LONG_TTL)) {
+            var written = db.cas().get(key).orElseThrow();
+            awaitTrue(() -> !first.isRegistered());
+
+            first.close();
+
+            assertThat(written.value()).isEqualTo(utf8("new"));
+            assertThat(db.cas().get(key)).contains(written);
+            assertThat(second.isRegistered()).isTrue();
+        }
+    }
+
+    @Test
+    void rejectsAnInvalidRegistration() {
+        assertThatThrownBy(() -> db.recipes().register(Bytes.EMPTY, utf8("a")))
+                .isInstanceOf(InvalidRequestException.class);
+        assertThatThrownBy(() -> db.recipes().register(utf8("k"), utf8("a"), Duration.ZERO))
+                .isInstanceOf(InvalidRequestException.class);
     }
 
     static DistributedLock lock(FlareDb client, Bytes name) {

@@ -18,6 +18,7 @@ import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.recipe.DistributedLock;
 import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.PrefixCache;
+import io.flaredb.client.recipe.Registration;
 import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
@@ -244,6 +245,20 @@ class RemoteRecipeTest extends RecipeContract {
         assertThat(held.isHeld()).isTrue();
         held.close();
         result(waiter).close();
+    }
+
+    @Test
+    void registrationKeepsItsKeyThroughAnOutageThatIsLongerThanItsTtl() {
+        Bytes key = utf8("instances/outage");
+        try (Registration registration =
+                otherClient().recipes().register(key, utf8("a"), Duration.ofSeconds(4))) {
+            VersionedValue written = db.cas().get(key).orElseThrow();
+
+            cluster.restart(() -> awaitTrue(() -> !registration.isRegistered()));
+
+            awaitTrue(registration::isRegistered);
+            assertThat(db.cas().get(key)).contains(written);
+        }
     }
 
     private static RecipeClient recipes(FlareDb client, AsyncWatches watches, Timer timer) {

@@ -83,6 +83,24 @@ class ExpiryCommandsTest {
     }
 
     @Test
+    void registerKeepsAKeyUntilItIsInterrupted() throws InterruptedException {
+        Thread command =
+                Thread.ofPlatform().daemon().start(() -> run("register instance a --ttl 1h"));
+        await().atMost(InProcessDaemon.DEADLINE)
+                .until(() -> run("cas get instance").exitCode() == 0);
+        output(
+                "cas delete instance --expect "
+                        + output("cas get instance").lines().findFirst().orElseThrow());
+        await().atMost(InProcessDaemon.DEADLINE)
+                .until(() -> run("cas get instance").exitCode() == 0);
+
+        command.interrupt();
+        command.join();
+
+        assertThat(run("cas get instance").exitCode()).isEqualTo(4);
+    }
+
+    @Test
     void keepAliveRunsUntilTheLeaseEnds() {
         String id = output("lease grant --ttl 4s").strip();
         ByteArrayOutputStream out = new ByteArrayOutputStream();

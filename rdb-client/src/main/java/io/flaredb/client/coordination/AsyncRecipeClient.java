@@ -14,6 +14,7 @@ import io.flaredb.client.recipe.ElectionListener;
 import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.Leadership;
 import io.flaredb.client.recipe.PrefixCache;
+import io.flaredb.client.recipe.Registration;
 import io.flaredb.client.spi.ExpiryMapper;
 import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
@@ -31,6 +32,7 @@ import org.jspecify.annotations.Nullable;
 /** Implements {@link AsyncRecipes} for both remote and embedded backends. Thread-safe. */
 final class AsyncRecipeClient implements AsyncRecipes {
     private final LockManager locks;
+    private final KeyRegistration.Client registrations;
     private final AsyncWatches watches;
     private final Timer timer;
     private final Duration requestTimeout;
@@ -38,11 +40,13 @@ final class AsyncRecipeClient implements AsyncRecipes {
 
     AsyncRecipeClient(
             LockManager locks,
+            KeyRegistration.Client registrations,
             AsyncWatches watches,
             Timer timer,
             Duration requestTimeout,
             Executor completionExecutor) {
         this.locks = locks;
+        this.registrations = registrations;
         this.watches = watches;
         this.timer = timer;
         this.requestTimeout = requestTimeout;
@@ -109,6 +113,17 @@ final class AsyncRecipeClient implements AsyncRecipes {
                         Watch::close);
             }
         };
+    }
+
+    @Override
+    public CompletableFuture<Registration> register(Bytes key, Bytes value, Duration ttl) {
+        Objects.requireNonNull(key, "key");
+        Objects.requireNonNull(value, "value");
+        Objects.requireNonNull(ttl, "ttl");
+        return deliver(
+                new KeyRegistration(registrations, key, value, ttl).start(),
+                registration -> registration,
+                Registration::closeAsync);
     }
 
     @Override

@@ -17,6 +17,7 @@ import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.Leadership;
 import io.flaredb.client.recipe.PrefixCache;
 import io.flaredb.client.recipe.Recipes;
+import io.flaredb.client.recipe.Registration;
 import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
 import java.time.Duration;
@@ -39,10 +40,19 @@ public final class RecipeClient implements Recipes {
             Timer timer,
             FlareDbOptions options) {
         this.locks = new LockManager(cas, leases, watches, timer, options.executor());
+        var registrations =
+                new KeyRegistration.Client(cas, leases, watches, timer, options.executor());
         this.direct =
-                new AsyncRecipeClient(locks, watches, timer, options.timeout(), Runnable::run);
+                new AsyncRecipeClient(
+                        locks, registrations, watches, timer, options.timeout(), Runnable::run);
         this.async =
-                new AsyncRecipeClient(locks, watches, timer, options.timeout(), options.executor());
+                new AsyncRecipeClient(
+                        locks,
+                        registrations,
+                        watches,
+                        timer,
+                        options.timeout(),
+                        options.executor());
     }
 
     @Override
@@ -96,6 +106,11 @@ public final class RecipeClient implements Recipes {
                 return async.election(name, ttl);
             }
         };
+    }
+
+    @Override
+    public Registration register(Bytes key, Bytes value, Duration ttl) {
+        return FutureWaiter.resource(direct.register(key, value, ttl), Registration::closeAsync);
     }
 
     @Override

@@ -25,6 +25,17 @@ public interface AsyncRecipes {
     /** See {@link Recipes#election(Bytes, Duration)}. */
     AsyncElection election(Bytes name, Duration ttl);
 
+    /** See {@link Recipes#register(Bytes, Bytes)}. */
+    default CompletableFuture<Registration> register(Bytes key, Bytes value) {
+        return register(key, value, Recipes.DEFAULT_TTL);
+    }
+
+    /**
+     * See {@link Recipes#register(Bytes, Bytes, Duration)}. Cancelling the future closes the
+     * registration.
+     */
+    CompletableFuture<Registration> register(Bytes key, Bytes value, Duration ttl);
+
     /** See {@link Recipes#cache(Bytes)}. */
     default CompletableFuture<PrefixCache> cache(Bytes prefix) {
         return cache(prefix, Recipes.DEFAULT_CACHE_BYTES);

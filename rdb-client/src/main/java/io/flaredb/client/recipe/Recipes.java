@@ -8,14 +8,14 @@ import io.flaredb.client.UnavailableException;
 import java.time.Duration;
 
 /**
- * Creates locks, leader elections and prefix caches in the CAS key space.
+ * Creates locks, leader elections, registrations and prefix caches in the CAS key space.
  *
  * <p>A lock or an election uses the key {@code name}, and queues its waiters in keys that start
  * with {@code name} and a zero byte. The caller needs read and write permission for the prefix
  * {@code name}. No key remains after the last user.
  */
 public interface Recipes {
-    /** The TTL of a lock or an election, unless the caller chooses another. */
+    /** The TTL of a lock, an election or a registration, unless the caller chooses another. */
     Duration DEFAULT_TTL = Duration.ofSeconds(10);
 
     /** The size limit of a cache, unless the caller chooses another: 64 MiB. */
@@ -46,6 +46,25 @@ public interface Recipes {
      * in {@link #lock(Bytes, Duration)}.
      */
     Election election(Bytes name, Duration ttl);
+
+    /** Registers a key with the {@linkplain #DEFAULT_TTL default TTL}. */
+    default Registration register(Bytes key, Bytes value) {
+        return register(key, value, DEFAULT_TTL);
+    }
+
+    /**
+     * Writes a key, replacing any value, and keeps it present until the registration is closed.
+     * Returns when the write is durable. Each registration uses one lease and one watch.
+     *
+     * @param ttl how long the key outlives a process that has crashed or lost its connection;
+     *     between 1 s and 10 years
+     * @throws InvalidRequestException if an argument is out of range
+     * @throws AccessDeniedException if the caller may not read and write the key
+     * @throws RequestRejectedException if there are too many leases or watches
+     * @throws UnavailableException if a request times out. The call is safe to retry. If it has
+     *     written the key, the key expires.
+     */
+    Registration register(Bytes key, Bytes value, Duration ttl);
 
     /** Creates a cache with the {@linkplain #DEFAULT_CACHE_BYTES default size limit}. */
     default PrefixCache cache(Bytes prefix) {
