@@ -116,11 +116,11 @@ server --data-dir d --initial-regions a,a | split keys must be unique and in asc
 server --data-dir d --initial-regions a, | '--initial-regions': 'a,': key is empty; it must be between 1 and 4096 bytes
 pd --data-dir d --busy-poll yes        | '--busy-poll': 'yes' is not one of auto, on, off
 server --data-dir d --read-mode fast       | '--read-mode': 'fast' is not one of read-index, lease
-server --data-dir d --election-timeout 99ms | '99ms' is not a duration between 100ms and 60s (units: ms, s, m; for example 5s)
-server --data-dir d --election-timeout 2m   | '2m' is not a duration between 100ms and 60s (units: ms, s, m; for example 5s)
-dev --election-timeout 0ms             | '0ms' is not a duration between 100ms and 60s (units: ms, s, m; for example 5s)
-server --data-dir d --session-ttl 999ms | '999ms' is not a duration between 1s and 1440m (units: ms, s, m; for example 5s)
-dev --session-ttl 1441m            | '1441m' is not a duration between 1s and 1440m (units: ms, s, m; for example 5s)
+server --data-dir d --election-timeout 99ms | '99ms' is not a duration between 100ms and 60s (units: ms, s, m, h; for example 5s)
+server --data-dir d --election-timeout 2m   | '2m' is not a duration between 100ms and 60s (units: ms, s, m, h; for example 5s)
+dev --election-timeout 0ms             | '0ms' is not a duration between 100ms and 60s (units: ms, s, m, h; for example 5s)
+server --data-dir d --session-ttl 999ms | '999ms' is not a duration between 1s and 1440m (units: ms, s, m, h; for example 5s)
+dev --session-ttl 1441m            | '1441m' is not a duration between 1s and 1440m (units: ms, s, m, h; for example 5s)
 server --data-dir d --election-timeout 5    | '--election-timeout': '5' is not a duration between
 server --data-dir d --snapshot-count 0 | '--snapshot-count': '0' is not an integer between 1 and 1000000000
 node --data-dir=/dev/null              | missing required option: '--join=HOST:PORT,...'

@@ -52,6 +52,14 @@ public interface FlareDb extends AutoCloseable {
     }
 
     /**
+     * Calls {@link #openEmbedded(Path, FlareDbOptions, EmbeddedOptions)} with the default settings
+     * of the store.
+     */
+    static FlareDb openEmbedded(Path dataDir, FlareDbOptions options) {
+        return openEmbedded(dataDir, options, EmbeddedOptions.defaults());
+    }
+
+    /**
      * Opens a store in this process, without any network access. Requires Java 25 and {@code
      * rdb-embedded} on the class path.
      *
@@ -63,9 +71,10 @@ public interface FlareDb extends AutoCloseable {
      *     interrupted. The interrupt flag remains set, and the directory can be opened again.
      * @throws CorruptionException if the data directory is corrupt
      */
-    static FlareDb openEmbedded(Path dataDir, FlareDbOptions options) {
+    static FlareDb openEmbedded(Path dataDir, FlareDbOptions options, EmbeddedOptions store) {
+        Objects.requireNonNull(store, "store");
         Objects.requireNonNull(options, "options"); // before the data directory is locked
-        return EmbeddedLoader.open(dataDir, options);
+        return EmbeddedLoader.open(dataDir, options, store);
     }
 
     /** Returns the raw key space, in which the last write wins. */

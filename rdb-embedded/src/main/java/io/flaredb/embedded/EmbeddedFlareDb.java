@@ -3,6 +3,7 @@ package io.flaredb.embedded;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CorruptionException;
+import io.flaredb.client.EmbeddedOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.concurrent.Timer;
@@ -16,6 +17,7 @@ import io.flaredb.proto.meta.Region;
 import io.flaredb.server.StoreNode;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.placement.PdException;
+import io.flaredb.server.watch.WatchLimits;
 import io.flaredb.storage.StorageException;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.datadir.DataDirectory;
@@ -52,7 +54,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
     public EmbeddedFlareDb() {}
 
     @Override
-    public Backend open(Path dataDir, Timer timer) {
+    public Backend open(Path dataDir, EmbeddedOptions options, Timer timer) {
         // otherwise locking the directory fails with a confusing message
         checkNotInterrupted(dataDir);
         try {
@@ -61,7 +63,7 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
             PdNode pd = PdNode.openInProcess(dataDir.resolve("pd"), PdOptions.defaults(), fatal);
             try {
                 requireOnlyMember(dataDir, pd);
-                return openStore(dataDir.resolve("store"), pd, fatal, timer);
+                return openStore(dataDir.resolve("store"), options, pd, fatal, timer);
             } catch (RuntimeException | Error e) {
                 pd.close();
                 throw e;
@@ -85,7 +87,8 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
                         + " supports only one");
     }
 
-    private Backend openStore(Path dataDir, PdNode pd, FatalErrorLatch fatal, Timer timer) {
+    private Backend openStore(
+            Path dataDir, EmbeddedOptions options, PdNode pd, FatalErrorLatch fatal, Timer timer) {
         PlacementDriver driver = pd.leader();
         if (!DataDirectory.isDataDirectory(dataDir) && !driver.stores().isEmpty()) {
             // A new store would be empty, and would stay registered with the placement driver
@@ -97,7 +100,11 @@ public final class EmbeddedFlareDb implements EmbeddedProvider {
                             + " has a registered store; restore the store's"
                             + " directory to this location");
         }
-        StoreNode node = StoreNode.open(dataDir, storeOptions, fatal);
+        WatchLimits limits =
+                WatchLimits.DEFAULT
+                        .withHistoryBytes(options.watchHistoryBytes())
+                        .withHistoryAge(options.watchHistoryAge());
+        StoreNode node = StoreNode.open(dataDir, storeOptions.withWatchLimits(limits), fatal);
         try {
             // check before registering with the placement driver
             if (node.identity().storeId() != 0) {

@@ -3,6 +3,7 @@ package io.flaredb.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.EmbeddedOptions;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.retry.RetryableException;
@@ -26,7 +27,8 @@ class EmbeddedKvSenderTest {
         List<Thread> threads = new CopyOnWriteArrayList<>();
         Bytes key = Bytes.utf8("k");
         try (Timer timer = new Timer("test-timer");
-                Backend backend = new EmbeddedFlareDb().open(dir, timer)) {
+                Backend backend =
+                        new EmbeddedFlareDb().open(dir, EmbeddedOptions.defaults(), timer)) {
             backend.kv()
                     .forBlockingCallers()
                     .read(

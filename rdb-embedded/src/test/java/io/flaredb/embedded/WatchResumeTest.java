@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.EmbeddedOptions;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
@@ -13,9 +15,11 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.metrics.MicrometerMetrics;
 import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
@@ -32,12 +36,13 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.IntStream;
+import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Interrupts the watches of a remote client with real failures. */
+/** Interrupts the watches of a client with real failures. */
 class WatchResumeTest {
     private static final HostAndPort ANY_PORT = HostAndPort.parse("127.0.0.1:0");
     private static final Bytes KEY = utf8("k");
@@ -130,6 +135,33 @@ class WatchResumeTest {
     }
 
     @Test
+    void embeddedStoreServesACursorAfterReopeningUntilItsChangesExpire() throws Exception {
+        WatchOptions stored;
+        try (FlareDb db = FlareDb.openEmbedded(directory, FlareDbContract.OPTIONS)) {
+            stored = WatchOptions.DEFAULT.from(db.watches().watch(KeyRange.ALL, _ -> {}).cursor());
+            db.cas().delete(KEY, db.cas().put(KEY, utf8("1")));
+        }
+        try (FlareDb db = FlareDb.openEmbedded(directory, FlareDbContract.OPTIONS)) {
+            assertThat(firstEvent(db, stored)).isInstanceOf(WatchEvent.Put.class);
+        }
+
+        EmbeddedOptions brief =
+                EmbeddedOptions.defaults().withWatchHistoryAge(Duration.ofSeconds(1));
+        FlareDb db = own(FlareDb.openEmbedded(directory, FlareDbContract.OPTIONS, brief));
+        Awaitility.await()
+                .atMost(Duration.ofMinutes(1))
+                .until(() -> firstEvent(db, stored) instanceof WatchEvent.Resync);
+    }
+
+    private static WatchEvent firstEvent(FlareDb db, WatchOptions options)
+            throws InterruptedException {
+        WatchRecorder events = new WatchRecorder();
+        try (var _ = db.watches().watch(KeyRange.ALL, options, events)) {
+            return events.next();
+        }
+    }
+
+    @Test
     void resumesAfterItsConnectionWasClosed() throws Exception {
         TcpRelay relay = own(new TcpRelay());
         FlareDb db = watchThrough(relay);
@@ -185,7 +217,14 @@ class WatchResumeTest {
     void listenerThatFallsBehindTheHistoryResyncsAndTheLimitRejectsAnotherWatch() throws Exception {
         WatchLimits limits = WatchLimits.DEFAULT.withHistoryBytes(2 << 20).withMaxWatches(1);
         LocalCluster cluster =
-                own(LocalCluster.start(directory, StoreOptions.defaults().withWatchLimits(limits)));
+                own(
+                        LocalCluster.start(
+                                directory,
+                                StoreOptions.defaults()
+                                        .withWatchLimits(limits)
+                                        .withEnvironment(
+                                                ServerEnvironment.DEFAULT.withMeterRegistry(
+                                                        meters))));
         FlareDb db = connect(cluster.placementAddress());
         CompletableFuture<Void> release = new CompletableFuture<>();
         db.watches()
@@ -202,6 +241,8 @@ class WatchResumeTest {
         Bytes value = Bytes.wrap(new byte[1 << 20]);
         IntStream.range(0, 24).forEach(_ -> db.cas().put(KEY, value)); // exceeds all windows
         db.cas().put(KEY, utf8("last"));
+        Awaitility.await()
+                .until(() -> meters.get("flaredb.watch.history.bytes").gauge().value() <= 2 << 20);
         release.complete(null);
 
         WatchEvent event = recorder.next();

@@ -62,7 +62,13 @@ class WatchRpcTest {
 
     /** Has room for one large unsent response, and suspends every stalled watch. */
     private static final WatchLimits LIMITS =
-            new WatchLimits(1 << 20, 3, 400_000, Duration.ofSeconds(2), Duration.ofSeconds(5));
+            new WatchLimits(
+                    1 << 20,
+                    Duration.ofHours(1),
+                    3,
+                    400_000,
+                    Duration.ofSeconds(2),
+                    Duration.ofSeconds(5));
 
     @TempDir private static Path directory;
     private LocalCluster cluster;

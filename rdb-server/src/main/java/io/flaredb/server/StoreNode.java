@@ -20,7 +20,7 @@ import io.flaredb.server.admission.WriteAdmission;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.expiry.ExpiryScheduler;
-import io.flaredb.server.history.HistoryBudget;
+import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.lease.LeaseLookup;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.placement.PdClient;
@@ -80,7 +80,7 @@ public final class StoreNode implements AutoCloseable {
     private final LeaseLookup leaseLookup;
     private final LeaseMonitor leases;
     private final KvHandler handler;
-    private final HistoryBudget historyBudget;
+    private final HistoryRetention historyRetention;
     private final WatchHandler watches;
     private final PolicyFile policy;
     private final ClusterVersion clusterVersion = new ClusterVersion();
@@ -124,13 +124,19 @@ public final class StoreNode implements AutoCloseable {
         this.readPool = new ReadPool(options.readLimits());
         this.writeAdmission = new WriteAdmission(engine);
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);
-        this.historyBudget = new HistoryBudget(options.watchLimits().historyBytes());
+        this.historyRetention =
+                new HistoryRetention(
+                        engine.replicas().diskSpace(),
+                        options.watchLimits().historyBytes(),
+                        options.watchLimits().historyAge(),
+                        options.environment().clock().wallClock(),
+                        options.environment().newMetricGroup(),
+                        onFatal);
         this.watches =
                 new WatchHandler(
                         engine,
                         router,
                         readPool,
-                        historyBudget,
                         options.watchLimits(),
                         options.environment(),
                         clusterVersion,
@@ -238,7 +244,7 @@ public final class StoreNode implements AutoCloseable {
                         incarnation,
                         clusterVersion,
                         policy,
-                        historyBudget,
+                        historyRetention,
                         leases,
                         pd,
                         options,
@@ -518,6 +524,7 @@ public final class StoreNode implements AutoCloseable {
             current.close();
         }
         watches.close();
+        historyRetention.close();
         policy.close();
         engine.close();
         readPool.close();

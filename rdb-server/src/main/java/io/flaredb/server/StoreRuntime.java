@@ -10,7 +10,7 @@ import io.flaredb.server.expiry.ExpiryScheduler;
 import io.flaredb.server.expiry.KeyDeadlineSource;
 import io.flaredb.server.heartbeat.HeartbeatScheduler;
 import io.flaredb.server.heartbeat.HeartbeatTask;
-import io.flaredb.server.history.HistoryBudget;
+import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.server.lease.LeaseDeadlineSource;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.server.placement.GrpcStoreAdminClient;
@@ -65,7 +65,7 @@ record StoreRuntime(
             long incarnation,
             ClusterVersion clusterVersion,
             PolicyFile policy,
-            HistoryBudget historyBudget,
+            HistoryRetention historyRetention,
             LeaseMonitor leases,
             PdClient pd,
             StoreOptions options,
@@ -105,7 +105,7 @@ record StoreRuntime(
                         engine,
                         self.storeId(),
                         host,
-                        historyBudget,
+                        historyRetention,
                         options.environment().clock(),
                         region -> {
                             leases.onRegionChanged(region);

@@ -27,7 +27,12 @@ public enum ColumnFamily {
     /** An index of the CAS keys that expire: user key to deadline or lease ID. */
     EXPIRY("expiry", Scope.USER_KEY),
     /** Leases, which are opaque to the storage engine. A lease ID is routed like a user key. */
-    LEASES("leases", Scope.USER_KEY);
+    LEASES("leases", Scope.USER_KEY),
+    /**
+     * The changes of watched regions, which are opaque to the storage engine. Each replica trims
+     * its own, so checksums exclude them. A snapshot has all of a replica's entries or none.
+     */
+    HISTORY("history", Scope.REGION);
 
     /** How the keys of a column family are assigned to regions. */
     public enum Scope {
@@ -61,7 +66,7 @@ public enum ColumnFamily {
      * open the directory.
      */
     public boolean isCreatedOnDemand() {
-        return this == EXPIRY || this == LEASES;
+        return this == EXPIRY || this == LEASES || this == HISTORY;
     }
 
     public Scope scope() {

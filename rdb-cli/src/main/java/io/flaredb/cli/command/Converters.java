@@ -60,7 +60,7 @@ public final class Converters {
 
     /** Parses a duration such as {@code 500ms}, {@code 5s} or {@code 2m}. */
     public static class Durations implements ITypeConverter<Duration> {
-        private static final Pattern DURATION = Pattern.compile("([0-9]{1,9})(ms|s|m)");
+        private static final Pattern DURATION = Pattern.compile("([0-9]{1,9})(ms|s|m|h)");
 
         private final Duration min;
         private final Duration max;
@@ -76,7 +76,7 @@ public final class Converters {
         protected Durations(Duration min, Duration max, String range) {
             this.min = min;
             this.max = max;
-            this.expected = "a duration between " + range + " (units: ms, s, m; for example 5s)";
+            this.expected = "a duration between " + range + " (units: ms, s, m, h; for example 5s)";
         }
 
         @Override
@@ -97,13 +97,14 @@ public final class Converters {
             return switch (matcher.group(2)) {
                 case "ms" -> Duration.ofMillis(number);
                 case "s" -> Duration.ofSeconds(number);
+                case "h" -> Duration.ofHours(number);
                 default -> Duration.ofMinutes(number);
             };
         }
     }
 
     /** Parses a size such as {@code 256MiB} into bytes. */
-    abstract static class Size implements ITypeConverter<Long> {
+    public abstract static class Size implements ITypeConverter<Long> {
         private static final Pattern SIZE = Pattern.compile("([0-9]{1,10})([KMG])iB");
 
         private final long min;

@@ -2,9 +2,8 @@ package io.flaredb.cli.daemon;
 
 import io.flaredb.cli.command.Converters;
 import io.flaredb.server.watch.WatchLimits;
-import java.util.ArrayList;
+import java.time.Duration;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
 /** The options that limit the watches of a store. */
@@ -12,12 +11,23 @@ public final class WatchFlags {
     @Option(
             names = "--watch-history-size",
             paramLabel = "SIZE",
-            converter = Converters.BufferSize.class,
+            defaultValue = "1GiB",
+            converter = HistorySizeConverter.class,
             description =
-                    "Heap for the recent changes of watched regions, from 64KiB to 4GiB."
-                            + " A watcher that falls further behind receives a"
-                            + " resync. Default: 64MiB, or an eighth of the heap if that is less.")
-    private @Nullable Long historyBytes;
+                    "Maximum size of the changes that the store keeps on disk for watches, from"
+                            + " 64KiB to 1024GiB. It uses at most a tenth of the disk. Default:"
+                            + " 1GiB.")
+    private long historyBytes;
+
+    @Option(
+            names = "--watch-history-age",
+            paramLabel = "DURATION",
+            defaultValue = "1h",
+            converter = HistoryAgeConverter.class,
+            description =
+                    "How long the store keeps changes for watches, from 1s to 8760h. A watcher"
+                            + " that needs an older change receives a resync. Default: 1h.")
+    private Duration historyAge = WatchLimits.DEFAULT.historyAge();
 
     @Option(
             names = "--max-watches",
@@ -31,17 +41,30 @@ public final class WatchFlags {
     private int maxWatches;
 
     public WatchLimits limits() {
-        WatchLimits limits = WatchLimits.DEFAULT.withMaxWatches(maxWatches);
-        return historyBytes == null ? limits : limits.withHistoryBytes(historyBytes);
+        return WatchLimits.DEFAULT
+                .withMaxWatches(maxWatches)
+                .withHistoryBytes(historyBytes)
+                .withHistoryAge(historyAge);
     }
 
     /** Returns these options as arguments for a child process. */
     public List<String> arguments() {
-        List<String> arguments = new ArrayList<>(List.of("--max-watches=" + maxWatches));
-        if (historyBytes != null) {
-            arguments.add("--watch-history-size=" + (historyBytes >> 10) + "KiB");
+        return List.of(
+                "--max-watches=" + maxWatches,
+                "--watch-history-size=" + (historyBytes >> 10) + "KiB",
+                "--watch-history-age=" + Math.ceilDiv(historyAge.toMillis(), 1_000) + "s");
+    }
+
+    static final class HistorySizeConverter extends Converters.Size {
+        HistorySizeConverter() {
+            super(64L << 10, 1L << 40, "64KiB and 1024GiB");
         }
-        return arguments;
+    }
+
+    static final class HistoryAgeConverter extends Converters.Durations {
+        HistoryAgeConverter() {
+            super(Duration.ofSeconds(1), Duration.ofDays(365), "1s and 8760h");
+        }
     }
 
     static final class MaxWatchesConverter extends Converters.Count {

@@ -1,5 +1,6 @@
 package io.flaredb.client.factory;
 
+import io.flaredb.client.EmbeddedOptions;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
@@ -17,12 +18,21 @@ public final class EmbeddedLoader {
 
     private EmbeddedLoader() {}
 
-    public static FlareDb open(Path dataDir, FlareDbOptions options) {
-        return open(dataDir, options, Runtime.version().feature(), FlareDb.class.getClassLoader());
+    public static FlareDb open(Path dataDir, FlareDbOptions options, EmbeddedOptions store) {
+        return open(
+                dataDir,
+                options,
+                store,
+                Runtime.version().feature(),
+                FlareDb.class.getClassLoader());
     }
 
     static FlareDb open(
-            Path dataDir, FlareDbOptions options, int javaVersion, ClassLoader classLoader) {
+            Path dataDir,
+            FlareDbOptions options,
+            EmbeddedOptions store,
+            int javaVersion,
+            ClassLoader classLoader) {
         if (javaVersion < MIN_JAVA_VERSION) { // check first, because its classes would fail to load
             throw new RequestRejectedException(
                     "an embedded FlareDB requires Java "
@@ -37,6 +47,8 @@ public final class EmbeddedLoader {
                     "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path");
         }
         return DefaultFlareDb.open(
-                "flaredb-embedded-timer", timer -> provider.get().open(dataDir, timer), options);
+                "flaredb-embedded-timer",
+                timer -> provider.get().open(dataDir, store, timer),
+                options);
     }
 }

@@ -1,5 +1,6 @@
 package io.flaredb.client.spi;
 
+import io.flaredb.client.EmbeddedOptions;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.concurrent.Timer;
 import java.nio.file.Path;
@@ -14,5 +15,5 @@ public interface EmbeddedProvider {
      * @param timer must remain open until the backend is closed
      * @throws FlareDbException if the directory cannot be opened
      */
-    Backend open(Path dataDir, Timer timer);
+    Backend open(Path dataDir, EmbeddedOptions options, Timer timer);
 }

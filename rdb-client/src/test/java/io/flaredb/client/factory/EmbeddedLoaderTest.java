@@ -3,6 +3,7 @@ package io.flaredb.client.factory;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.client.EmbeddedOptions;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
@@ -28,6 +29,7 @@ class EmbeddedLoaderTest {
                         EmbeddedLoader.open(
                                 dataDir,
                                 FlareDbOptions.defaults(),
+                                EmbeddedOptions.defaults(),
                                 17,
                                 getClass().getClassLoader()))
                 .isInstanceOf(RequestRejectedException.class)

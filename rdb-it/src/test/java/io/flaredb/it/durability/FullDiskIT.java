@@ -12,6 +12,9 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.watch.Watch;
+import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.client.watch.WatchOptions;
 import io.flaredb.it.fault.SmallDisk;
 import io.flaredb.it.process.FirstRegion;
 import io.flaredb.it.process.FlareProcess;
@@ -33,7 +36,9 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -81,6 +86,44 @@ class FullDiskIT {
             assertAllReadable(db, acknowledged);
             assertThat(db.raw().get(Bytes.utf8("after"))).contains(Bytes.utf8("v"));
             assertThat(db.raw().get(Bytes.utf8("rejected"))).isEmpty();
+        }
+    }
+
+    @Test
+    void watchHistorySurvivesAKillAndGivesItsSpaceBackWhenTheDiskFills() throws IOException {
+        Path data = directory.resolve("disk");
+        Bytes key = Bytes.utf8("k");
+        try (SmallDisk disk = SmallDisk.mount(data, DISK_MEBIBYTES);
+                SingleNodeCluster cluster = clusterOn(data);
+                FlareDb db = FlareDb.connect(cluster.pdAddress())) {
+            awaitWrites(db);
+            WatchOptions stored;
+            try (Watch watch = db.watches().watch(KeyRange.ALL, _ -> {})) {
+                stored = WatchOptions.DEFAULT.from(watch.cursor());
+            }
+            byte[] value = new byte[VALUE_BYTES];
+            new Random(1).nextBytes(value);
+            for (int i = 0; i < 80; i++) {
+                db.cas().put(key, Bytes.wrap(value));
+            }
+            cluster.killServer();
+            cluster.start();
+            awaitWrites(db);
+            List<WatchEvent> events = new CopyOnWriteArrayList<>();
+            db.watches().watch(KeyRange.ALL, stored, events::add);
+            await().atMost(FlareProcess.DEADLINE).until(() -> events.size() == 80);
+            // Afterwards, only the history can free enough space.
+            assertThat(cluster.cli().run("store", "compact", "1").exitCode()).isZero();
+
+            disk.fill(RESERVE_BYTES);
+
+            await("the space of the history")
+                    .atMost(FlareProcess.DEADLINE)
+                    .until(() -> data.toFile().getUsableSpace() > RESERVE_BYTES + (18 << 20));
+            awaitWrites(db);
+            db.cas().put(key, key);
+            await().atMost(FlareProcess.DEADLINE).until(() -> events.size() == 81);
+            assertThat(events).hasOnlyElementsOfType(WatchEvent.Put.class);
         }
     }
 

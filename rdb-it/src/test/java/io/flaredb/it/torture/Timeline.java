@@ -2,11 +2,13 @@ package io.flaredb.it.torture;
 
 import io.flaredb.it.torture.nemesis.Fault;
 import io.flaredb.it.torture.nemesis.FaultType;
+import io.flaredb.it.torture.verdict.WatchAudit.EarlyTrim;
 import io.flaredb.it.torture.workload.OperationStats;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.stream.Collectors;
 
 /** Records the faults and events of a run. Confined to the main thread of the run. */
@@ -17,6 +19,13 @@ final class Timeline {
      * @param fromNanos injection time, relative to the start of the workload
      */
     record Span(FaultType fault, long fromNanos, long toNanos) {}
+
+    /** The faults that fill a disk or may move a wall clock. */
+    private static final Set<FaultType> TRIMMING_FAULTS =
+            Set.of(FaultType.DISK_FULL, FaultType.CLOCK, FaultType.PD);
+
+    /** The time that a store may need to notice that a fault has ended. */
+    private static final long HEAL_DELAY_NANOS = 1_000_000_000;
 
     private final OperationStats clock;
     private final List<String> lines = new ArrayList<>();
@@ -57,6 +66,13 @@ final class Timeline {
 
     List<Span> spans() {
         return spans;
+    }
+
+    List<EarlyTrim> earlyTrims() {
+        return spans.stream()
+                .filter(span -> TRIMMING_FAULTS.contains(span.fault))
+                .map(span -> new EarlyTrim(span.fromNanos, span.toNanos + HEAL_DELAY_NANOS))
+                .toList();
     }
 
     /** Returns the number of faults of each type that took effect. */

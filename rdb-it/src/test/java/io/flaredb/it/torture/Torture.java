@@ -210,7 +210,8 @@ public final class Torture {
                     unrecovered ? cluster.client(UNRECOVERED_READ_TIMEOUT) : longTimeoutClient;
             workload.readAll(reader);
             staticData.readAll(reader);
-            CoordinationWorkload.Coverage coverage = coordination.check(reader, !unrecovered);
+            CoordinationWorkload.Coverage coverage =
+                    coordination.check(reader, !unrecovered, timeline.earlyTrims());
             recovery.checkExits();
             cluster.stop();
             Duration checkTime = options.duration().dividedBy(2);

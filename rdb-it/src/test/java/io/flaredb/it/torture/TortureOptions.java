@@ -34,6 +34,9 @@ public record TortureOptions(
         String readMode,
         boolean tls,
         Path report) {
+    /** Short enough that slow watchers resync. */
+    public static final Duration WATCH_HISTORY_AGE = Duration.ofSeconds(10);
+
     /** The history stays in a 1 GiB heap, at about 300 bytes per call. */
     private static final long MAX_OPERATIONS = 2_500_000;
 

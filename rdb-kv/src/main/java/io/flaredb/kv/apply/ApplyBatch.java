@@ -180,6 +180,9 @@ public final class ApplyBatch implements AutoCloseable {
         if (delta != null) {
             storage.writeRegionState(delta.toWriteSet());
         }
+        if (observer != null && isWatched()) {
+            observer.beforeCommit(storage, Collections.unmodifiableList(changes));
+        }
         storage.commit();
         committed = true;
         if (delta != null) {

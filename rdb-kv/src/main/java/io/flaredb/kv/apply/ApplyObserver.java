@@ -1,5 +1,6 @@
 package io.flaredb.kv.apply;
 
+import io.flaredb.storage.engine.StorageBatch;
 import io.flaredb.storage.meta.ApplyState;
 import java.util.List;
 
@@ -13,6 +14,9 @@ import java.util.List;
  */
 @FunctionalInterface
 public interface ApplyObserver {
+    /** Lets the observer add its own writes to the batch that {@link #onApplied} reports next. */
+    default void beforeCommit(StorageBatch batch, List<KvChange> changes) {}
+
     /**
      * Reports a committed batch, starting with the one that marks the region. Called on the apply
      * thread, after the changes are visible to readers and before their results are returned. It

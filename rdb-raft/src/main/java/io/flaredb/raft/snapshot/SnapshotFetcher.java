@@ -138,7 +138,11 @@ public final class SnapshotFetcher implements AutoCloseable {
 
     private SnapshotReceiver newReceiver(RaftPeer from, @Nullable SnapshotMeta expectedMeta) {
         return new SnapshotReceiver(
-                from, expectedMeta, () -> replicas.staging("in-" + self), this::checkSpace);
+                from,
+                expectedMeta,
+                () -> replicas.staging("in-" + self),
+                this::checkSpace,
+                replicas.diskSpace()::hasSpaceForHistory);
     }
 
     private SnapshotReceiver start(

@@ -30,6 +30,7 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongConsumer;
+import java.util.function.LongPredicate;
 import java.util.function.Supplier;
 import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
@@ -48,6 +49,7 @@ final class SnapshotReceiver extends SnapshotCopier
 
     private final Supplier<Path> staging;
     private final LongConsumer checkSpace;
+    private final LongPredicate hasSpaceForHistory;
     private volatile @Nullable ClientCallStreamObserver<FetchRegionRequest> call;
 
     // Guarded by this.
@@ -69,6 +71,7 @@ final class SnapshotReceiver extends SnapshotCopier
     private @Nullable FileChannel currentFile;
     private @Nullable ColumnFamily currentFamily;
     private long bytes;
+    private boolean discardsHistory;
 
     /**
      * Creates a receiver for one transfer.
@@ -76,16 +79,19 @@ final class SnapshotReceiver extends SnapshotCopier
      * @param expectedMeta the snapshot that the leader announced, or null to accept the sender's
      *     latest
      * @param checkSpace throws if the given number of bytes does not fit or disk space is low
+     * @param hasSpaceForHistory tests the size of a snapshot that includes the watch history
      */
     SnapshotReceiver(
             RaftPeer from,
             @Nullable SnapshotMeta expectedMeta,
             Supplier<Path> staging,
-            LongConsumer checkSpace) {
+            LongConsumer checkSpace,
+            LongPredicate hasSpaceForHistory) {
         this.from = from;
         this.expectedMeta = expectedMeta;
         this.staging = staging;
         this.checkSpace = checkSpace;
+        this.hasSpaceForHistory = hasSpaceForHistory;
     }
 
     @Override
@@ -114,6 +120,8 @@ final class SnapshotReceiver extends SnapshotCopier
             throw new IOException("received a second snapshot header");
         }
         checkSpace.accept(received.getSizeBytes());
+        discardsHistory =
+                !hasSpaceForHistory.test(received.getSizeBytes() + received.getHistoryBytes());
         directory = staging.get();
         header = received;
         synchronized (this) {
@@ -283,6 +291,12 @@ final class SnapshotReceiver extends SnapshotCopier
                             + chunk.getColumnFamily()
                             + "\", which is not replicated");
         }
+        ByteBuffer data = chunk.getData().asReadOnlyByteBuffer();
+        bytes += data.remaining();
+        crc.update(data.duplicate());
+        if (family == ColumnFamily.HISTORY && discardsHistory) {
+            return;
+        }
         checkSpace.accept(0);
         List<Path> familyFiles = files.computeIfAbsent(family, _ -> new ArrayList<>());
         FileChannel file = currentFile;
@@ -299,9 +313,7 @@ final class SnapshotReceiver extends SnapshotCopier
         if (file == null || family != currentFamily || chunk.getFile() != familyFiles.size() - 1) {
             throw new IOException("received a snapshot chunk out of file order");
         }
-        ByteBuffer data = chunk.getData().asReadOnlyByteBuffer();
-        bytes += data.remaining();
-        crc.update(data.duplicate());
+
         while (data.hasRemaining()) {
             file.write(data);
         }

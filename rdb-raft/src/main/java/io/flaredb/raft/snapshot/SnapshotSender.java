@@ -21,7 +21,6 @@ import io.grpc.stub.ServerCallStreamObserver;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
-import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -195,6 +194,10 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                 transfer.fail(Status.NOT_FOUND.withDescription("the replica was removed"));
                 return;
             }
+            long historyBytes = sizeBytes(snapshotFiles.of(ColumnFamily.HISTORY));
+            long totalBytes =
+                    sizeBytes(
+                            snapshotFiles.files().values().stream().flatMap(List::stream).toList());
             transfer.send(
                     FetchRegionResponse.newBuilder()
                             .setHeader(
@@ -209,7 +212,8 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
                                                     snapshotFiles.applyState().versionBase())
                                             .putAllVariables(
                                                     snapshotFiles.applyState().variables().byCode())
-                                            .setSizeBytes(sizeBytes(directory))
+                                            .setSizeBytes(totalBytes - historyBytes)
+                                            .setHistoryBytes(historyBytes)
                                             .setSnapshot(ByteString.copyFrom(encodedMeta))
                                             .setDescription(
                                                     ByteString.copyFrom(
@@ -227,12 +231,10 @@ public final class SnapshotSender implements SnapshotSource, AutoCloseable {
         }
     }
 
-    private static long sizeBytes(Path directory) throws IOException {
+    private static long sizeBytes(List<Path> files) throws IOException {
         long bytes = 0;
-        try (DirectoryStream<Path> files = Files.newDirectoryStream(directory)) {
-            for (Path file : files) {
-                bytes += Files.size(file);
-            }
+        for (Path file : files) {
+            bytes += Files.size(file);
         }
         return bytes;
     }

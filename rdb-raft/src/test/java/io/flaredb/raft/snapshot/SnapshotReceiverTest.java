@@ -22,6 +22,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.zip.CRC32C;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests snapshot transfers that JRaft cancels and then requests again. */
 class SnapshotReceiverTest {
@@ -31,7 +33,8 @@ class SnapshotReceiverTest {
     @TempDir Path directory;
 
     private final SnapshotReceiver receiver =
-            new SnapshotReceiver(SENDER, snapshot(10).meta(), this::staging, bytes -> {});
+            new SnapshotReceiver(
+                    SENDER, snapshot(10).meta(), this::staging, bytes -> {}, bytes -> bytes < 100);
 
     private Path staging() {
         return directory;
@@ -72,6 +75,33 @@ class SnapshotReceiverTest {
                                         .setCrc32C((int) crc.getValue()))
                         .build());
         receiver.onCompleted();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"99, 1", "100, 0"})
+    void discardsAWatchHistoryThatDoesNotFit(int bytes, int files) {
+        CRC32C crc = new CRC32C();
+        crc.update(new byte[bytes]);
+        var response = FetchRegionResponse.newBuilder();
+
+        receiver.onNext(
+                response.setHeader(RegionHeader.newBuilder().setHistoryBytes(bytes)).build());
+        receiver.onNext(
+                response.setChunk(
+                                RegionChunk.newBuilder()
+                                        .setColumnFamily("history")
+                                        .setData(ByteString.copyFrom(new byte[bytes])))
+                        .build());
+        receiver.onNext(
+                response.setTrailer(
+                                RegionTrailer.newBuilder()
+                                        .setSizeBytes(bytes)
+                                        .setCrc32C((int) crc.getValue()))
+                        .build());
+        receiver.onCompleted();
+
+        assertThat(receiver.getReader()).isNotNull();
+        assertThat(directory.toFile().list()).hasSize(files);
     }
 
     @Test

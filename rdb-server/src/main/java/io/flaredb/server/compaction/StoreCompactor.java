@@ -93,6 +93,7 @@ public final class StoreCompactor implements AutoCloseable {
     private void onTick() {
         try {
             if (++ticks % TICKS_PER_CHECK == 0 || !engine.replicas().hasAmpleSpace()) {
+                reclaimer.compactTrimmedHistory();
                 long before = reclaimer.dataBytes();
                 if (reclaimer.compactDeletedData()) {
                     sawDeletes = true;

@@ -1,6 +1,12 @@
 package io.flaredb.server.history;
 
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.KvChange;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A change with its position in the history of a region.
@@ -12,15 +18,42 @@ public record HistoryEvent(KvChange change, int ordinal, boolean lastOfEntry) {
     /** The approximate heap size of an event and its change, without the key and the value. */
     private static final long OVERHEAD_BYTES = 160;
 
+    /** Numbers the changes of complete log entries. */
+    static List<HistoryEvent> of(List<KvChange> changes) {
+        List<HistoryEvent> events = new ArrayList<>(changes.size());
+        int ordinal = 0;
+        for (int i = 0; i < changes.size(); i++) {
+            KvChange change = changes.get(i);
+            boolean last =
+                    i + 1 == changes.size() || changes.get(i + 1).logIndex() != change.logIndex();
+            events.add(new HistoryEvent(change, ordinal, last));
+            ordinal = last ? 0 : ordinal + 1;
+        }
+        return events;
+    }
+
+    /** Returns the changed key, or null for a range deletion that does not list its keys. */
+    public @Nullable Bytes key() {
+        return switch (change) {
+            case KvChange.Put put -> put.key();
+            case KvChange.Delete delete -> delete.key();
+            case KvChange.Expire expire -> expire.key();
+            case KvChange.DeleteRange _ -> null;
+        };
+    }
+
+    public boolean affects(KeyRange range) {
+        return change instanceof KvChange.DeleteRange deletion
+                ? !deletion.range().intersect(range).isEmpty()
+                : range.contains(Objects.requireNonNull(key()));
+    }
+
     /** Returns the position from which a watcher receives this event. */
     public HistoryPosition before() {
         return new HistoryPosition(change.logIndex(), ordinal);
     }
 
-    /**
-     * Returns the position from which a watcher receives the following events. After the last
-     * change of an entry, it does not refer to that entry, so it outlasts a restart of the replica.
-     */
+    /** Returns the position from which a watcher receives the following events. */
     public HistoryPosition after() {
         return lastOfEntry
                 ? HistoryPosition.afterEntry(change.logIndex())
@@ -29,14 +62,18 @@ public record HistoryEvent(KvChange change, int ordinal, boolean lastOfEntry) {
 
     /** Returns the approximate heap size in bytes. */
     long sizeBytes() {
-        return OVERHEAD_BYTES
-                + switch (change) {
-                    case KvChange.Put put -> put.key().size() + put.value().size();
-                    case KvChange.Delete delete -> delete.key().size();
-                    case KvChange.Expire expire -> expire.key().size();
-                    case KvChange.DeleteRange deletion ->
-                            deletion.range().startInclusive().size()
-                                    + deletion.range().endExclusive().size();
-                };
+        return OVERHEAD_BYTES + payloadBytes();
+    }
+
+    /** Returns the size of the key and the value. */
+    int payloadBytes() {
+        return switch (change) {
+            case KvChange.Put put -> put.key().size() + put.value().size();
+            case KvChange.Delete delete -> delete.key().size();
+            case KvChange.Expire expire -> expire.key().size();
+            case KvChange.DeleteRange deletion ->
+                    deletion.range().startInclusive().size()
+                            + deletion.range().endExclusive().size();
+        };
     }
 }

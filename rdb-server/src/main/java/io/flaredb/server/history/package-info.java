@@ -1,6 +1,6 @@
 /**
- * Keeps the recent changes of watched regions in memory, on every replica and within one budget per
- * store.
+ * Stores the changes of watched regions in RocksDB, on every replica and within the limits of its
+ * store. The apply threads append, and the {@code history-retention} thread trims.
  */
 @NullMarked
 package io.flaredb.server.history;

@@ -15,7 +15,7 @@ import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.apply.ChecksumWorker;
 import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.server.clock.ElapsedClock;
-import io.flaredb.server.history.HistoryBudget;
+import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.storage.FailPoint;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.RegionId;
@@ -53,7 +53,7 @@ public final class PeerRegistry {
     private final StorageEngine engine;
     private final long storeId;
     private final RaftHost host;
-    private final HistoryBudget historyBudget;
+    private final HistoryRetention historyRetention;
     private final Consumer<RegionPeer> onChange;
     private final Consumer<Throwable> onFatal;
     private final ChecksumWorker checksumWorker;
@@ -88,7 +88,7 @@ public final class PeerRegistry {
             StorageEngine engine,
             long storeId,
             RaftHost host,
-            HistoryBudget historyBudget,
+            HistoryRetention historyRetention,
             TimeSource clock,
             Consumer<RegionPeer> onChange,
             Consumer<Throwable> onFatal) {
@@ -97,7 +97,7 @@ public final class PeerRegistry {
         this.engine = engine;
         this.storeId = storeId;
         this.host = host;
-        this.historyBudget = historyBudget;
+        this.historyRetention = historyRetention;
         this.onChange = onChange;
         this.onFatal = onFatal;
         this.checksumWorker = new ChecksumWorker(engine, onFatal);
@@ -119,7 +119,7 @@ public final class PeerRegistry {
     }
 
     private RegionPeer peer(Region descriptor, Peer self) {
-        return new RegionPeer(engine, descriptor, self, proposalLimiter, elapsed, historyBudget);
+        return new RegionPeer(engine, descriptor, self, proposalLimiter, elapsed, historyRetention);
     }
 
     /** Returns the clock on which the region time of all replicas is based. */

@@ -20,7 +20,7 @@ import io.flaredb.server.apply.RegionStateMachine;
 import io.flaredb.server.clock.ElapsedClock;
 import io.flaredb.server.clock.RegionClock;
 import io.flaredb.server.history.ChangeHistory;
-import io.flaredb.server.history.HistoryBudget;
+import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
@@ -84,7 +84,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * @param self the peer on this store
      * @param limiter shared by all regions of the store
      * @param elapsed shared by all regions of the store
-     * @param historyBudget shared by all regions of the store
+     * @param historyRetention shared by all regions of the store
      */
     RegionPeer(
             StorageEngine engine,
@@ -92,13 +92,13 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
             Peer self,
             ProposalLimiter limiter,
             ElapsedClock elapsed,
-            HistoryBudget historyBudget) {
+            HistoryRetention historyRetention) {
         this.engine = engine;
         this.descriptor = descriptor;
         this.id = new RegionId(descriptor.getId());
         this.range = rangeOf(descriptor);
         this.self = self;
-        this.history = new ChangeHistory(historyBudget);
+        this.history = new ChangeHistory(engine.replicas(), id, historyRetention);
         this.stateMachine = new KvStateMachine(engine.replicas(), id, range, history);
         this.clock = new RegionClock(elapsed);
         this.proposals = new ProposalBatcher(this::proposeToGroup, limiter);

@@ -34,9 +34,9 @@ final class RegionWatchers {
     RegionWatchers(RegionPeer peer) {
         this.peer = peer;
         this.history = peer.history();
-        ChangeHistory.Window window = history.window();
-        this.versionBase = window.versionBase();
-        this.dispatched = window.end();
+        ChangeHistory.Head head = history.head();
+        this.versionBase = head.versionBase();
+        this.dispatched = head.position();
     }
 
     RegionPeer peer() {
@@ -68,16 +68,21 @@ final class RegionWatchers {
 
     /** Notifies the watchers of all changes that the replica has applied. */
     void dispatch() {
-        ChangeHistory.Window window = history.window();
-        while (dispatched.isBefore(window.end())) {
-            List<HistoryEvent> events = read(dispatched, window.end());
+        ChangeHistory.Head head = history.head();
+        if (head.versionBase() != versionBase) {
+            watchers.forEach(Watcher::onHistoryLost);
+            versionBase = head.versionBase();
+            dispatched = head.position();
+        }
+        while (dispatched.isBefore(head.position())) {
+            List<HistoryEvent> events = read(dispatched, head.position());
             if (events == null) {
-                watchers.forEach(Watcher::onHistoryLost);
-                versionBase = window.versionBase();
-                dispatched = window.end();
+                watchers.forEach(watcher -> watcher.onUnknownChanges(head.position()));
+                dispatched = head.position();
             } else {
                 events.forEach(this::notifyWatchers);
-                dispatched = events.size() < READ_BATCH ? window.end() : events.getLast().after();
+                dispatched =
+                        events.size() < READ_BATCH ? head.position() : events.getLast().after();
             }
         }
         waiters.removeIf(waiter -> {
@@ -98,21 +103,20 @@ final class RegionWatchers {
     private void notifyWatchers(HistoryEvent event) {
         HistoryPosition before = event.before();
         HistoryPosition after = event.after();
-        Bytes key = WatchMessages.keyOf(event.change());
+        Bytes key = event.key();
         if (key == null) {
-            watchers.forEach(watcher -> watcher.onChange(event.change(), before, after));
+            watchers.forEach(watcher -> watcher.onChange(event, before, after));
         } else {
-            index.forEachContaining(
-                    key, watcher -> watcher.onChange(event.change(), before, after));
+            index.forEachContaining(key, watcher -> watcher.onChange(event, before, after));
         }
     }
 
     /**
-     * Returns the first events between two positions, or null if they are gone. An empty list means
-     * that there are none.
+     * Returns the first events between two positions, or null if they are not cached. An empty list
+     * means that there are none.
      */
     @Nullable List<HistoryEvent> read(HistoryPosition from, HistoryPosition until) {
-        return history.read(from, until, READ_BATCH);
+        return history.readCached(from, until, READ_BATCH);
     }
 
     /** Returns the message of an event. Watchers that read the event together share it. */

@@ -20,6 +20,7 @@ import java.util.SequencedSet;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,6 +34,7 @@ final class WatchDispatcher {
     private static final int RESPONSE_BYTES = 256 * 1024;
     private static final int SMALL_RESPONSE_BYTES = 2 * 1024;
     private static final int MAX_CONCURRENT_SCANS = 4;
+    private static final int MAX_CONCURRENT_LOADS = 2;
     private static final int STREAMS_PER_ROUND = 1_024;
     private static final long MAX_TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
@@ -52,7 +54,7 @@ final class WatchDispatcher {
             @Nullable WatchPosition position) {}
 
     private final RegionRouter router;
-    private final InitialStateReader pages;
+    private final WatchPageReader pages;
     private final WatchAdmission admission;
     private final WatchLimits limits;
     private final WatchMetrics metrics;
@@ -64,6 +66,7 @@ final class WatchDispatcher {
     private final SequencedSet<Stream> runnable = new LinkedHashSet<>();
     private final SequencedSet<Stream> waitingForMemory = new LinkedHashSet<>();
     private final SequencedSet<Stream> waitingForScan = new LinkedHashSet<>();
+    private final SequencedSet<Stream> waitingForLoad = new LinkedHashSet<>();
 
     /** The streams with an unsent response, the oldest first. */
     private final SequencedSet<Stream> sending = new LinkedHashSet<>();
@@ -71,13 +74,14 @@ final class WatchDispatcher {
     private long usedBytes;
     private volatile long publishedBytes;
     private int scans;
+    private int loads;
     private long lastTickNanos = System.nanoTime();
     private long lastSweepNanos = lastTickNanos;
     private boolean closing;
 
     WatchDispatcher(
             RegionRouter router,
-            InitialStateReader pages,
+            WatchPageReader pages,
             WatchAdmission admission,
             WatchLimits limits,
             WatchMetrics metrics) {
@@ -137,6 +141,9 @@ final class WatchDispatcher {
         }
         if (!waitingForScan.isEmpty() && canScan()) {
             return waitingForScan.removeFirst();
+        }
+        if (!waitingForLoad.isEmpty() && loads < MAX_CONCURRENT_LOADS) {
+            return waitingForLoad.removeFirst();
         }
         return runnable.isEmpty() ? null : runnable.removeFirst();
     }
@@ -251,7 +258,7 @@ final class WatchDispatcher {
         private final Runnable cancel = loop.coalescing(this::release);
         private @Nullable Watcher watcher; // null until the watch is established
 
-        /** Ends the stream once the client has the changes that this replica has. */
+        /** Ends the stream once the client has the changes that this replica has cached. */
         private @Nullable RegionException redirect;
 
         /** Ends the stream without further events. */
@@ -313,7 +320,7 @@ final class WatchDispatcher {
                             region, subscription.range(), subscription.scanKey(), this::schedule);
             region.add(watcher);
             if (subscription.position() != null) {
-                watcher.resumeAt(subscription.position(), pages.appliedPosition(peer));
+                watcher.resumeAt(subscription.position(), pages.logEnd(peer));
             }
         }
 
@@ -367,6 +374,8 @@ final class WatchDispatcher {
                 mustRespond = true;
             } else if (current.needsPage()) {
                 scan(current);
+            } else if (current.needsBacklog()) {
+                load(current);
             }
             if (mustRespond || response.getEventsCount() > 0) {
                 send(response.setPosition(current.progress()).build());
@@ -402,25 +411,44 @@ final class WatchDispatcher {
                 return;
             }
             scans++;
-            var _ =
-                    pages.read(current.region().peer(), current.beginScan(), responseBytes())
-                            .whenCompleteAsync(
-                                    (page, error) -> {
-                                        scans--;
-                                        run(() -> onScanned(current, page, error));
-                                    },
-                                    loop);
+            whenRead(
+                    pages.read(current.region().peer(), current.beginScan(), responseBytes()),
+                    () -> scans--,
+                    current::onPage);
         }
 
-        private void onScanned(
-                Watcher current, InitialStateReader.Page page, @Nullable Throwable error) {
+        private void load(Watcher current) {
+            if (!hasMemory() && pageBytes == 0) {
+                waitingForMemory.add(this);
+            } else if (loads == MAX_CONCURRENT_LOADS) {
+                waitingForLoad.add(this);
+            } else {
+                loads++;
+                whenRead(
+                        pages.read(current.region().peer(), current.beginLoad(), responseBytes()),
+                        () -> loads--,
+                        page -> current.onLoaded(page.orElse(null)));
+            }
+        }
+
+        private <T> void whenRead(CompletableFuture<T> read, Runnable always, Consumer<T> onPage) {
+            var _ =
+                    read.whenCompleteAsync(
+                            (page, error) -> {
+                                always.run();
+                                run(() -> onRead(page, error, onPage));
+                            },
+                            loop);
+        }
+
+        private <T> void onRead(T page, @Nullable Throwable error, Consumer<T> onPage) {
             schedule();
             if (error != null) {
                 failure = error;
                 return;
             }
-            current.onPage(page);
-            setPageBytes(page.sizeBytes());
+            onPage.accept(page);
+            setPageBytes(Objects.requireNonNull(watcher).pageBytes());
         }
 
         void reset() {
@@ -439,6 +467,7 @@ final class WatchDispatcher {
             runnable.remove(this);
             waitingForMemory.remove(this);
             waitingForScan.remove(this);
+            waitingForLoad.remove(this);
             admission.release(subscription.caller());
             if (watcher != null) {
                 RegionWatchers region = watcher.region();

@@ -14,7 +14,6 @@ import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.ReadPool;
-import io.flaredb.server.history.HistoryBudget;
 import io.flaredb.server.region.RegionErrors;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.server.region.RegionRouter;
@@ -55,14 +54,12 @@ public final class WatchHandler implements AutoCloseable {
     /**
      * Creates a handler.
      *
-     * @param history the budget of the store's change histories, for the metrics
-     * @param onCorruption called if reading the initial state detects corruption
+     * @param onCorruption called if a read detects corruption
      */
     public WatchHandler(
             StorageEngine engine,
             RegionRouter router,
             ReadPool readPool,
-            HistoryBudget history,
             WatchLimits limits,
             ServerEnvironment environment,
             ClusterVersion clusterVersion,
@@ -74,16 +71,13 @@ public final class WatchHandler implements AutoCloseable {
         this.dispatcher =
                 new WatchDispatcher(
                         router,
-                        new InitialStateReader(engine, readPool, onCorruption),
+                        new WatchPageReader(engine, readPool, onCorruption),
                         admission,
                         limits,
                         WatchMetrics.register(metrics));
         metrics.gauge(
                 "flaredb.watch.streams", "Open watches, counted once per region", admission::count);
-        metrics.gauge(
-                "flaredb.watch.history.bytes",
-                "Heap used for the recent changes of watched regions",
-                history::usedBytes);
+
         metrics.gauge(
                 "flaredb.watch.unsent.bytes",
                 "Size of the watch responses that clients have not read yet",
@@ -203,8 +197,8 @@ public final class WatchHandler implements AutoCloseable {
 
     /**
      * Sends each watcher its remaining changes and its final position, and ends its stream with a
-     * region error. Waits up to a second for slow clients. Call it after the replicas have stopped,
-     * so that the positions remain valid after a restart. Idempotent.
+     * region error. Waits up to a second for slow clients. Call it after the replicas have stopped.
+     * Idempotent.
      */
     @Override
     public void close() {

@@ -3,10 +3,11 @@ package io.flaredb.server.watch;
 import java.time.Duration;
 
 /**
- * The memory, count and time limits for the watches of a store. All values must be positive.
+ * The size, count and time limits for the watches of a store. All values must be positive.
  *
- * @param historyBytes the heap for the recent changes of all watched regions. A watcher that falls
- *     further behind receives a resync.
+ * @param historyBytes the maximum size of the stored changes of all watched regions. A store uses
+ *     at most a tenth of its disk for them.
+ * @param historyAge how long a change is stored
  * @param maxWatches the maximum number of watches. A watch counts once for each of its regions that
  *     the store leads. One authenticated user may have half of them.
  * @param maxUnsentBytes the maximum total size of large responses that clients have not read yet
@@ -15,6 +16,7 @@ import java.time.Duration;
  */
 public record WatchLimits(
         long historyBytes,
+        Duration historyAge,
         int maxWatches,
         long maxUnsentBytes,
         Duration progressInterval,
@@ -22,7 +24,8 @@ public record WatchLimits(
 
     public static final WatchLimits DEFAULT =
             new WatchLimits(
-                    Math.min(64L << 20, Runtime.getRuntime().maxMemory() / 8),
+                    1L << 30,
+                    Duration.ofHours(1),
                     40_000,
                     Runtime.getRuntime().maxMemory() / 8,
                     Duration.ofSeconds(2),
@@ -30,6 +33,7 @@ public record WatchLimits(
 
     public WatchLimits {
         requirePositive("watch-history-size", historyBytes);
+        requirePositive("watch-history-age", historyAge.toMillis());
         requirePositive("max-watches", maxWatches);
         requirePositive("the limit on unsent watch responses", maxUnsentBytes);
         requirePositive("the watch progress interval", progressInterval.toMillis());
@@ -43,11 +47,18 @@ public record WatchLimits(
     }
 
     public WatchLimits withHistoryBytes(long value) {
-        return new WatchLimits(value, maxWatches, maxUnsentBytes, progressInterval, stallTimeout);
+        return new WatchLimits(
+                value, historyAge, maxWatches, maxUnsentBytes, progressInterval, stallTimeout);
+    }
+
+    public WatchLimits withHistoryAge(Duration value) {
+        return new WatchLimits(
+                historyBytes, value, maxWatches, maxUnsentBytes, progressInterval, stallTimeout);
     }
 
     public WatchLimits withMaxWatches(int value) {
-        return new WatchLimits(historyBytes, value, maxUnsentBytes, progressInterval, stallTimeout);
+        return new WatchLimits(
+                historyBytes, historyAge, value, maxUnsentBytes, progressInterval, stallTimeout);
     }
 
     /** Returns the share of {@link #maxWatches} that one authenticated user may have. */

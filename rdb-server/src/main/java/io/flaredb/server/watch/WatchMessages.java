@@ -22,16 +22,6 @@ final class WatchMessages {
 
     private WatchMessages() {}
 
-    /** Returns the key of a change, or null for a range deletion that does not list its keys. */
-    static @Nullable Bytes keyOf(KvChange change) {
-        return switch (change) {
-            case KvChange.Put put -> put.key();
-            case KvChange.Delete delete -> delete.key();
-            case KvChange.Expire expire -> expire.key();
-            case KvChange.DeleteRange _ -> null;
-        };
-    }
-
     /** Converts the change of a single key. */
     static RegionEvent event(HistoryEvent event) {
         HistoryPosition after = event.after();

@@ -8,15 +8,18 @@ import io.flaredb.proto.kv.RegionEvent;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.server.history.HistoryEvent;
+import io.flaredb.server.history.HistoryPage;
 import io.flaredb.server.history.HistoryPosition;
 import io.flaredb.storage.cas.CasEntry;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The state of one established watch of a region. It holds a position instead of a queue, and reads
- * its events from the region's history whenever its stream can take a response.
+ * its events from the region's history whenever its stream can take a response. Events that are no
+ * longer cached are its <i>backlog</i>, which the dispatcher loads from disk page by page.
  *
  * <p>The initial state is read in pages, each at its own applied index. Before a page, the watcher
  * delivers the changes up to that index for the keys of the earlier pages. The client's state below
@@ -25,6 +28,11 @@ import org.jspecify.annotations.Nullable;
 final class Watcher {
     /** An upper bound of the encoded size of an event without its key and value. */
     static final int EVENT_OVERHEAD_BYTES = 48;
+
+    private static final KeyRange NO_KEYS = new KeyRange(Bytes.EMPTY.next(), Bytes.EMPTY.next());
+
+    /** The undelivered changes of a range between two positions. */
+    record Backlog(KeyRange range, HistoryPosition from, HistoryPosition until) {}
 
     private final RegionWatchers region;
     private final KeyRange range;
@@ -39,7 +47,10 @@ final class Watcher {
 
     private @Nullable Bytes scanKey; // null unless the initial state is incomplete
     private boolean scanning; // from the start of a scan until its page is delivered
-    private InitialStateReader.@Nullable Page page;
+    private WatchPageReader.@Nullable Page page;
+    private boolean uncached; // from a cache miss until a page of the backlog is loaded
+    private boolean loading;
+    private @Nullable HistoryPage loaded;
     private boolean historyLost;
 
     /**
@@ -60,15 +71,15 @@ final class Watcher {
     /**
      * Moves a new watcher to the position that its client has stored.
      *
-     * @param applied the position after the last entry that this leader has applied
+     * @param logEnd the position after this leader's log
      */
-    void resumeAt(WatchPosition stored, HistoryPosition applied) {
+    void resumeAt(WatchPosition stored, HistoryPosition logEnd) {
         position = new HistoryPosition(stored.getLogIndex(), stored.getOrdinal());
         // A position beyond a leader's log stems from writes that the region has lost.
         historyLost =
                 stored.getVersionBase() != versionBase
-                        || applied.isBefore(position)
-                        || position.isBefore(region.peer().history().window().start());
+                        || logEnd.isBefore(position)
+                        || region.peer().history().hasGap(scannedRange(), position);
         pendingUntil = position.isBefore(region.dispatched()) ? region.dispatched() : null;
     }
 
@@ -81,9 +92,9 @@ final class Watcher {
     }
 
     /** Receives a dispatched change, which may be outside the range. */
-    void onChange(KvChange change, HistoryPosition before, HistoryPosition after) {
+    void onChange(HistoryEvent event, HistoryPosition before, HistoryPosition after) {
         // The page that is being read may be older than this change, and may contain its key.
-        if (before.isBefore(position) || !affects(change, scanning ? null : scanKey)) {
+        if (before.isBefore(position) || !event.affects(scanning ? range : scannedRange())) {
             return;
         }
         if (pendingUntil == null) {
@@ -91,6 +102,15 @@ final class Watcher {
             onWork.run();
         }
         pendingUntil = after;
+    }
+
+    /** Learns that the changes up to a position left the cache before they were dispatched. */
+    void onUnknownChanges(HistoryPosition until) {
+        position = currentPosition();
+        if (position.isBefore(until)) {
+            pendingUntil = until;
+            onWork.run();
+        }
     }
 
     void onHistoryLost() {
@@ -104,15 +124,36 @@ final class Watcher {
         return historyLost;
     }
 
-    /** Returns whether a change touches the part of the range below {@code limit}, if given. */
-    private boolean affects(KvChange change, @Nullable Bytes limit) {
-        if (change instanceof KvChange.DeleteRange deletion) {
-            KeyRange overlap = deletion.range().intersect(range);
-            return !overlap.isEmpty()
-                    && (limit == null || overlap.startInclusive().compareTo(limit) < 0);
+    /** Returns the part of the range whose initial state has been delivered. */
+    private KeyRange scannedRange() {
+        if (scanKey == null) {
+            return range;
         }
-        Bytes key = Objects.requireNonNull(WatchMessages.keyOf(change));
-        return range.contains(key) && (limit == null || key.compareTo(limit) < 0);
+        return scanKey.isEmpty() ? NO_KEYS : new KeyRange(range.startInclusive(), scanKey);
+    }
+
+    boolean needsBacklog() {
+        return uncached && !loading && !historyLost;
+    }
+
+    /** Returns the changes to load, and delivers nothing until {@link #onLoaded}. */
+    Backlog beginLoad() {
+        loading = true;
+        return new Backlog(scannedRange(), position, readLimit());
+    }
+
+    /** Receives the first page of the backlog, or null if the backlog has a gap. */
+    void onLoaded(@Nullable HistoryPage read) {
+        uncached = false;
+        loading = false;
+        loaded = read;
+        historyLost |= read == null;
+    }
+
+    /** Returns the position up to which changes are delivered next. */
+    private HistoryPosition readLimit() {
+        HistoryPosition until = Objects.requireNonNull(pendingUntil);
+        return page == null ? until : Comparators.min(until, page.position());
     }
 
     /** Returns whether the watcher has delivered its changes and is ready for the next page. */
@@ -126,7 +167,7 @@ final class Watcher {
         return new KeyRange(Objects.requireNonNull(scanKey), range.endExclusive());
     }
 
-    void onPage(InitialStateReader.Page read) {
+    void onPage(WatchPageReader.Page read) {
         page = read;
         // Storage commits an entry shortly before the history receives it.
         region.whenDispatched(read.position(), onWork);
@@ -136,14 +177,14 @@ final class Watcher {
         return scanning;
     }
 
-    /** Returns the size of the page that waits for delivery. */
+    /** Returns the size of the pages that wait for delivery. */
     long pageBytes() {
-        return page == null ? 0 : page.sizeBytes();
+        return (page == null ? 0 : page.sizeBytes()) + (loaded == null ? 0 : loaded.sizeBytes());
     }
 
     /** Returns whether {@link #read} can advance the watcher. */
     boolean hasWork() {
-        if (historyLost) {
+        if (historyLost || uncached) {
             return false;
         }
         return scanning
@@ -163,44 +204,58 @@ final class Watcher {
             addPage(response, Objects.requireNonNull(page));
             return true;
         }
-        HistoryPosition until =
-                page == null ? pendingUntil : Comparators.min(pendingUntil, page.position());
-        List<HistoryEvent> events = region.read(position, until);
-        if (events == null) {
-            historyLost = true;
+        if (loaded != null) {
+            HistoryPage ready = loaded;
+            loaded = null;
+            advance(
+                    ready.events(),
+                    addEvents(
+                            response,
+                            ready.events(),
+                            WatchMessages::event,
+                            Integer.MAX_VALUE,
+                            true),
+                    ready.end());
             return true;
         }
-        int done = addEvents(response, events, maxBytes, mayExceed);
-        if (events.isEmpty()) {
-            position = until;
-        } else if (done < events.size()) {
-            position = events.get(done).before();
-        } else {
-            position = events.getLast().after();
+        HistoryPosition until = readLimit();
+        List<HistoryEvent> events = region.read(position, until);
+        if (events == null) {
+            uncached = true;
+            return true;
         }
-        if (!position.isBefore(pendingUntil)) {
+        int done = addEvents(response, events, region::encode, maxBytes, mayExceed);
+        advance(events, done, events.isEmpty() ? until : events.getLast().after());
+        return done == events.size() || response.getEventsCount() > 0 || historyLost;
+    }
+
+    /** Moves past the first {@code done} events, or to {@code end} if those are all. */
+    private void advance(List<HistoryEvent> events, int done, HistoryPosition end) {
+        position = done < events.size() ? events.get(done).before() : end;
+        if (!position.isBefore(Objects.requireNonNull(pendingUntil))) {
             pendingUntil = null;
         }
-        return done == events.size() || response.getEventsCount() > 0 || historyLost;
     }
 
     /** Returns the number of leading events that were added or are irrelevant. */
     private int addEvents(
             WatchRegionResponse.Builder response,
             List<HistoryEvent> events,
+            Function<HistoryEvent, RegionEvent> encoder,
             int maxBytes,
             boolean mayExceed) {
+        KeyRange scanned = scannedRange();
         long bytes = 0;
         for (int i = 0; i < events.size(); i++) {
             HistoryEvent event = events.get(i);
-            if (!affects(event.change(), scanKey)) {
+            if (!event.affects(scanned)) {
                 continue;
             }
             if (event.change() instanceof KvChange.DeleteRange) { // too many keys to list
                 historyLost = true;
                 return i;
             }
-            RegionEvent message = region.encode(event);
+            RegionEvent message = encoder.apply(event);
             bytes += message.getSerializedSize();
             if (bytes > maxBytes && !(mayExceed && response.getEventsCount() == 0)) {
                 return i;
@@ -210,7 +265,7 @@ final class Watcher {
         return events.size();
     }
 
-    private void addPage(WatchRegionResponse.Builder response, InitialStateReader.Page ready) {
+    private void addPage(WatchRegionResponse.Builder response, WatchPageReader.Page ready) {
         // No key of the range has changed between the page's position and this one.
         HistoryPosition current = currentPosition();
         for (CasEntry entry : ready.entries()) {

@@ -1,104 +1,220 @@
 package io.flaredb.server.history;
 
+import static io.flaredb.bytes.Bytes.utf8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.apply.KvChange;
-import io.flaredb.storage.meta.ApplyState;
+import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.storage.DataCorruptionException;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.StorageOptions;
+import io.flaredb.storage.engine.SpaceReclaimer;
+import io.flaredb.storage.engine.StorageBatch;
+import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.RegionVariable;
-import io.flaredb.storage.meta.RegionVariables;
-import java.util.Collections;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
+import java.util.Random;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
+@SuppressWarnings("NullAway.Init")
 class ChangeHistoryTest {
-    private final HistoryBudget budget = new HistoryBudget(100_000);
+    private static final HistoryPosition START = HistoryPosition.afterEntry(1);
+    private static final long MAX_BYTES = 4 << 20;
 
-    private static ApplyState watchedAt(long index) {
-        return new ApplyState(
-                index, 0, 0, 0, RegionVariables.NONE.raise(RegionVariable.WATCHED, 1));
+    private final Random random = new Random(1);
+    @TempDir Path dir;
+    private StorageEngine engine;
+    private HistoryRetention retention;
+
+    @BeforeEach
+    void open() {
+        engine = StorageEngine.open(dir, new StorageOptions(8 << 20, 1 << 20, 8 << 20));
+        retention =
+                new HistoryRetention(
+                        engine.replicas().diskSpace(),
+                        MAX_BYTES,
+                        Duration.ofHours(1),
+                        () -> 0,
+                        ServerEnvironment.DEFAULT.newMetricGroup(),
+                        _ -> {});
     }
 
-    private ChangeHistory newHistory() {
-        ChangeHistory history = new ChangeHistory(budget);
-        history.restartAt(watchedAt(0));
-        return history;
+    @AfterEach
+    void close() {
+        retention.close();
+        engine.close();
     }
 
-    /** Appends an entry whose changes have about 1,000 bytes each. */
-    private static void append(ChangeHistory history, int changes) {
-        long index = history.window().end().logIndex();
-        KvChange put = new KvChange.Put(index, Bytes.utf8("k"), 1, Bytes.wrap(new byte[839]));
-        history.onApplied(watchedAt(index), Collections.nCopies(changes, put));
-    }
+    /** The replica of a region whose first entry marks it as watched. */
+    private final class Replica {
+        final RegionId region;
+        final ChangeHistory history;
 
-    private static @Nullable List<HistoryEvent> readFrom(
-            ChangeHistory history, HistoryPosition from) {
-        return history.read(from, history.window().end(), Integer.MAX_VALUE);
-    }
-
-    @Test
-    void busyRegionDoesNotEvictTheHistoryOfAQuietOne() {
-        ChangeHistory quiet = newHistory();
-        ChangeHistory busy = newHistory();
-        append(quiet, 40);
-
-        for (int i = 0; i < 500; i++) {
-            append(busy, 7);
+        Replica(long id) {
+            region = new RegionId(id);
+            history = new ChangeHistory(engine.replicas(), region, retention);
+            history.restartAt(engine.applyState(region));
+            put(0);
         }
 
-        assertThat(readFrom(quiet, HistoryPosition.afterEntry(0))).hasSize(40);
-        assertThat(readFrom(busy, busy.window().start())).hasSize(60);
-        assertThat(budget.usedBytes()).isEqualTo(100_000);
-    }
-
-    @Test
-    void newRegionObtainsItsShareFromAFullOne() {
-        ChangeHistory full = newHistory();
-        ChangeHistory added = newHistory();
-        append(full, 100);
-
-        for (int i = 0; i < 200; i++) {
-            append(added, 1);
+        List<HistoryEvent> put(int valueBytes, String... keys) {
+            long index = engine.appliedIndex(region) + 1;
+            byte[] value = new byte[valueBytes];
+            random.nextBytes(value);
+            List<KvChange> changes =
+                    Stream.of(keys)
+                            .<KvChange>map(key ->
+                                    new KvChange.Put(index, utf8(key), index, Bytes.wrap(value)))
+                            .toList();
+            try (StorageBatch batch = engine.replicas().newBatch(region)) {
+                batch.advanceTo(index);
+                batch.raise(RegionVariable.WATCHED, 1);
+                history.beforeCommit(batch, changes);
+                batch.commit();
+                history.onApplied(batch.applyState(), changes);
+            }
+            return HistoryEvent.of(changes);
         }
 
-        assertThat(readFrom(added, added.window().start())).hasSizeBetween(45, 55);
+        @Nullable List<HistoryEvent> read(KeyRange range, HistoryPosition from) {
+            List<HistoryEvent> events = new ArrayList<>();
+            HistoryPosition until = history.head().position();
+            for (HistoryPosition next = from; next.isBefore(until); ) {
+                HistoryPage page = history.readStored(range, next, until, 10_000);
+                if (page == null) {
+                    return null;
+                }
+                assertThat(page.sizeBytes()).isLessThanOrEqualTo(10_000);
+                events.addAll(page.events());
+                next = page.end();
+            }
+            return events;
+        }
     }
 
     @Test
-    void evictionWithinAnEntryKeepsItsRemainingPositions() {
-        ChangeHistory history = newHistory();
-        append(history, 100);
-        append(history, 3);
+    void returnsEveryChangeOrReportsAGapAcrossTrimsAndReloads() {
+        long seed = Long.getLong("flaredb.test.seed", System.nanoTime());
+        System.out.println("seed " + seed);
+        random.setSeed(seed);
+        retention.close(); // this thread trims
+        List<HistoryEvent> model = new ArrayList<>();
+        for (int round = 0; round < 60; round++) {
+            Replica replica = new Replica(1);
+            model.addAll(
+                    replica.put(
+                            random.nextInt(1_000),
+                            Stream.generate(this::randomKey).limit(80).toArray(String[]::new)));
+            replica.history.stored().trim(random.nextInt(500_000), Long.MIN_VALUE);
+            for (int i = 0; i < 20; i++) {
+                HistoryPosition from = model.get(random.nextInt(model.size())).before();
+                KeyRange range =
+                        i % 4 == 0 ? KeyRange.ALL : KeyRange.startingWith(utf8(randomKey()));
+                List<HistoryEvent> read = replica.read(range, from);
+                if (read == null) {
+                    assertThat(from).isLessThan(replica.history.stored().start());
+                } else {
+                    assertThat(read)
+                            .isEqualTo(
+                                    model.stream()
+                                            .filter(event ->
+                                                    !event.before().isBefore(from)
+                                                            && event.affects(range))
+                                            .toList());
+                }
+            }
+        }
+    }
 
-        assertThat(readFrom(history, new HistoryPosition(1, 2))).isNull();
-        assertThat(readFrom(history, new HistoryPosition(1, 3))).hasSize(100);
+    /** Half of the keys are long enough for the trim summary to truncate them. */
+    private String randomKey() {
+        return "k".repeat(random.nextBoolean() ? 1 : 126) + random.nextInt(3_000);
     }
 
     @Test
-    void batchAboveTheBudgetRemainsUntilTheNextOne() {
-        ChangeHistory history = newHistory();
+    void busyRegionIsTrimmedFirstAndItsDiskSpaceIsReclaimed() {
+        Replica quiet = new Replica(1);
+        Replica busy = new Replica(2);
+        List<HistoryEvent> oldest = quiet.put(1_000, "a", "b");
+        try (SpaceReclaimer reclaimer = engine.newSpaceReclaimer()) {
+            for (int i = 0; i < 4_000; i++) {
+                busy.put(5_000, "busy/" + i);
+                if (i % 1_500 == 0) {
+                    engine.replicas().flush();
+                }
+            }
+            engine.replicas().flush();
 
-        append(history, 300);
-        assertThat(readFrom(history, HistoryPosition.afterEntry(0))).hasSize(300);
+            await().atMost(Duration.ofSeconds(60))
+                    .until(() -> {
+                        reclaimer.compactTrimmedHistory();
+                        return reclaimer.dataBytes() < 2 * MAX_BYTES
+                                && busy.history.stored().sizeBytes() <= MAX_BYTES;
+                    });
+        }
 
-        append(newHistory(), 1);
-        assertThat(budget.usedBytes()).isEqualTo(100_000);
+        assertThat(busy.history.stored().sizeBytes()).isGreaterThan(MAX_BYTES * 3 / 4);
+        assertThat(busy.read(KeyRange.ALL, START)).isNull();
+        assertThat(quiet.read(KeyRange.ALL, START)).isEqualTo(oldest);
     }
 
     @Test
-    void snapshotInstallAndRemovalReleaseTheMemory() {
-        ChangeHistory installed = newHistory();
-        ChangeHistory removed = newHistory();
-        append(installed, 10);
-        append(removed, 10);
+    void cursorOfAnIdleRangeOutlastsTheTrimmedChangesOfItsNeighbors() {
+        retention.close();
+        Replica replica = new Replica(1);
+        HistoryPosition cursor = replica.put(1, "config/a").getLast().after();
+        for (int i = 0; i < 2_000; i++) {
+            replica.put(1, "cache/" + random.nextLong(), "jobs/" + i);
+        }
+        replica.history.stored().trim(0, Long.MIN_VALUE);
+        List<HistoryEvent> later = replica.put(1, "config/b");
 
-        installed.restartAt(watchedAt(50));
-        removed.close();
+        KeyRange range = KeyRange.startingWith(utf8("config/"));
+        assertThat(new Replica(1).read(range, cursor)).isEqualTo(later);
+        assertThat(new Replica(1).read(range, START)).isNull();
+    }
 
-        assertThat(budget.usedBytes()).isZero();
-        assertThat(readFrom(installed, HistoryPosition.afterEntry(1))).isNull();
-        assertThat(readFrom(installed, HistoryPosition.afterEntry(50))).isEmpty();
+    @Test
+    void historyOfADestroyedReplicaDoesNotTrimItsSuccessor() {
+        retention.close();
+        Replica destroyed = new Replica(1);
+        destroyed.put(1, "a", "b");
+        engine.replicas().destroy(destroyed.region, KeyRange.ALL);
+        List<HistoryEvent> events = new Replica(1).put(1, "c");
+
+        assertThat(destroyed.read(KeyRange.ALL, START)).isNull();
+        destroyed.history.stored().trim(0, Long.MIN_VALUE);
+
+        assertThat(new Replica(1).read(KeyRange.ALL, START)).isEqualTo(events);
+    }
+
+    @Test
+    void recordKeepsEveryTypeOfChangeAndDetectsTruncation() {
+        List<KvChange> changes =
+                List.of(
+                        new KvChange.Put(1, utf8("a"), -1, utf8("v")),
+                        new KvChange.Delete(1, utf8("b"), 2),
+                        new KvChange.Expire(2, utf8("c"), 3),
+                        new KvChange.DeleteRange(3, KeyRange.startingWith(utf8("d"))));
+        HistoryRecord record = new HistoryRecord(7, 8, HistoryEvent.of(changes));
+        byte[] stored = record.encode();
+
+        assertThat(HistoryRecord.decode(Bytes.wrap(stored))).isEqualTo(record);
+        Bytes truncated = Bytes.wrap(Arrays.copyOf(stored, stored.length - 1));
+        assertThatThrownBy(() -> HistoryRecord.decode(truncated))
+                .isInstanceOf(DataCorruptionException.class);
     }
 }

@@ -11,9 +11,10 @@ import io.flaredb.proto.kv.RegionError.KindCase;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
+import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.server.clock.ElapsedClock;
-import io.flaredb.server.history.HistoryBudget;
+import io.flaredb.server.history.HistoryRetention;
 import io.flaredb.storage.StorageOptions;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
@@ -52,7 +53,13 @@ class RegionPeerTest {
                         FROM_B_TO_D.getPeers(0),
                         new ProposalLimiter(Runnable::run),
                         new ElapsedClock(TimeSource.SYSTEM),
-                        new HistoryBudget(1));
+                        new HistoryRetention(
+                                engine.replicas().diskSpace(),
+                                1,
+                                Duration.ofHours(1),
+                                () -> 0,
+                                ServerEnvironment.DEFAULT.newMetricGroup(),
+                                _ -> {}));
     }
 
     @AfterEach

@@ -41,7 +41,12 @@ class RegionWatchCallTest {
     void start(@TempDir Path dir) {
         var limits =
                 new WatchLimits(
-                        64 << 20, 1_000, 1 << 20, Duration.ofHours(1), Duration.ofMillis(200));
+                        64 << 20,
+                        Duration.ofHours(1),
+                        1_000,
+                        1 << 20,
+                        Duration.ofHours(1),
+                        Duration.ofMillis(200));
         StoreOptions options =
                 StoreOptions.defaults()
                         .withWatchLimits(limits)

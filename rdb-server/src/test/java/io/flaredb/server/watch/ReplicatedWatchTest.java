@@ -12,6 +12,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.kv.command.Command;
+import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.RegionEvent;
 import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionResponse;
@@ -30,7 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
 class ReplicatedWatchTest {
     /** Scenario 15. */
     @Test
-    void newLeaderContinuesAfterItsSnapshotAndReportsAGapBeforeIt(@TempDir Path dir) {
+    void newLeaderServesPositionsFromBeforeAndAfterItsSnapshot(@TempDir Path dir) {
         try (TestStores stores = new TestStores(dir, 1)) {
             StoreNode first = stores.start(1);
             StoreNode second = stores.start(2);
@@ -43,7 +44,7 @@ class ReplicatedWatchTest {
                 write(first, put("a"));
                 RaftGroups.compactLog(region(first));
             }
-            live.events(3);
+            List<RegionEvent> earlier = live.events(3);
             first.confChanges().addPeer(region(first), 2);
             assertThat(region(second).snapshotInstallCount()).isPositive();
 
@@ -65,7 +66,29 @@ class ReplicatedWatchTest {
             write(second, put("a"));
             assertThat(describe(resumed.events(1))).containsExactly("put a@4");
             RecordingWatch slow = watch(second, range(second, "", "").setPosition(beforeSnapshot));
-            assertThat(slow.next().getHistoryLost()).isTrue();
+            assertThat(slow.buffering().events(9))
+                    .hasSize(9)
+                    .containsSequence(earlier)
+                    .containsSequence(events);
+        }
+    }
+
+    /** A snapshot advances the applied index past entries that other replicas do not count. */
+    @Test
+    void positionAfterEntriesWithoutEffectIsValid(@TempDir Path dir) {
+        try (TestStores stores = new TestStores(dir, 1)) {
+            StoreNode node = stores.start(1);
+            node.clusterVersion().raiseTo(ClusterFeature.EXPIRY_AND_WATCH.since());
+            stores.leader();
+            WatchPosition before = watch(node, range(node, "", "")).buffering().established();
+            region(node).propose(new RaftCommand.ComputeHash(1)).join();
+
+            var position = before.toBuilder().setLogIndex(before.getLogIndex() + 1);
+            RecordingWatch resumed = watch(node, range(node, "", "").setPosition(position));
+            resumed.buffering().established();
+            write(node, put("a"));
+
+            assertThat(describe(resumed.events(1))).containsExactly("put a@1");
         }
     }
 }

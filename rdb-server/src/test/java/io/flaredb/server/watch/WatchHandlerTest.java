@@ -22,6 +22,7 @@ import io.flaredb.proto.kv.WatchPosition;
 import io.flaredb.proto.kv.WatchRegionRequest;
 import io.flaredb.proto.kv.WatchRegionResponse;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TimeSource;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.version.ClusterFeature;
@@ -41,7 +42,9 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -54,12 +57,13 @@ class WatchHandlerTest {
     private static final Duration SHORT = Duration.ofMillis(20);
     private static final Duration NEVER = Duration.ofHours(1);
     private static final WatchLimits LIMITS =
-            new WatchLimits(64 << 20, 100, 64 << 20, NEVER, NEVER);
+            new WatchLimits(64 << 20, NEVER, 100, 64 << 20, NEVER, NEVER);
 
     private final FakePdClient pd = FakePdClient.ofRange(ByteString.EMPTY, bytes("z"));
     private final SimpleMeterRegistry meters = new SimpleMeterRegistry();
     private final AccessControl access = AccessControl.enabled(Set.of(), System::currentTimeMillis);
     private final List<RecordingWatch> opened = new ArrayList<>();
+    private final AtomicLong clockOffsetMillis = new AtomicLong();
     @TempDir Path dir;
     private StoreNode node;
 
@@ -69,6 +73,10 @@ class WatchHandlerTest {
     }
 
     private void startWithoutFeature(WatchLimits limits) {
+        TimeSource clock =
+                new TimeSource(
+                        () -> System.currentTimeMillis() + clockOffsetMillis.get(),
+                        System::nanoTime);
         StoreOptions options =
                 StoreOptions.defaults()
                         .withStorage(new StorageOptions(8 << 20, 1 << 20, 8 << 20))
@@ -76,6 +84,7 @@ class WatchHandlerTest {
                         .withEnvironment(
                                 ServerEnvironment.DEFAULT
                                         .withMeterRegistry(meters)
+                                        .withClock(clock)
                                         .withAccessControl(access));
         node = StoreNode.open(dir, options, _ -> {});
         node.join(pd, "");
@@ -166,7 +175,7 @@ class WatchHandlerTest {
     /** Scenario 14; see etcd-io/etcd#15220. */
     @Test
     void progressNeverOvertakesEvents() {
-        start(new WatchLimits(64 << 20, 100, 64 << 20, Duration.ofMillis(1), NEVER));
+        start(new WatchLimits(64 << 20, NEVER, 100, 64 << 20, Duration.ofMillis(1), NEVER));
         RecordingWatch watch = established(range(node, "a", "b"));
         int writes = 60;
         for (int i = 0; i < writes; i++) {
@@ -188,7 +197,7 @@ class WatchHandlerTest {
 
     @Test
     void idleWatcherOutlastsTheHistoryAndReceivesProgress() {
-        start(new WatchLimits(64 << 10, 100, 64 << 20, SHORT, NEVER));
+        start(new WatchLimits(64 << 10, NEVER, 100, 64 << 20, SHORT, NEVER));
         RecordingWatch watch = established(range(node, "a", "b"));
         for (int i = 0; i < 20; i++) {
             write(node, put("other", 10_000));
@@ -215,7 +224,8 @@ class WatchHandlerTest {
             assertThat(describe(fast.events(1))).containsExactly("put a@" + version);
         }
 
-        assertThat(gauge("history.bytes")).isBetween(200_000.0, 256.0 * 1024);
+        await().until(() -> gauge("history.bytes") <= 256 << 10);
+        assertThat(gauge("cache.bytes")).isBetween(200_000.0, 256.0 * 1024);
         assertThat(slow.unreadCount()).isEqualTo(1);
         assertThat(describe(slow.next().getEventsList())).containsExactly("put a@1");
         assertThat(slow.next().getHistoryLost()).isTrue();
@@ -224,7 +234,7 @@ class WatchHandlerTest {
 
     @Test
     void stalledStreamsAreResetWhenMemoryIsShortAndLargeEventsStillArrive() {
-        start(new WatchLimits(64 << 20, 100, 1 << 20, NEVER, SHORT));
+        start(new WatchLimits(64 << 20, NEVER, 100, 1 << 20, NEVER, SHORT));
         List<RecordingWatch> stalled =
                 IntStream.range(0, 4).mapToObj(_ -> established(all())).toList();
         RecordingWatch reading = established(all()).buffering();
@@ -238,7 +248,7 @@ class WatchHandlerTest {
 
     @Test
     void smallEventsDoNotWaitForExhaustedMemory() {
-        start(new WatchLimits(64 << 20, 100, 1 << 20, NEVER, NEVER));
+        start(new WatchLimits(64 << 20, NEVER, 100, 1 << 20, NEVER, NEVER));
         List<RecordingWatch> stalled =
                 IntStream.range(0, 6).mapToObj(_ -> established(range(node, "a", "b"))).toList();
         RecordingWatch reading = established(range(node, "b", "c"));
@@ -409,7 +419,8 @@ class WatchHandlerTest {
         start(LIMITS);
         RecordingWatch live = watch(all());
         WatchPosition position = live.established();
-        for (long index : new long[] {0, position.getLogIndex() + 1, -1}) {
+        long logEnd = node.engine().replicas().log(region(node).id()).lastIndex() + 1;
+        for (long index : new long[] {0, logEnd + 1, -1}) {
             var request = all().setPosition(position.toBuilder().setLogIndex(index));
             assertThat(watch(request).next().getHistoryLost()).isTrue();
         }
@@ -424,7 +435,7 @@ class WatchHandlerTest {
 
     /** Scenario 15. */
     @Test
-    void restartContinuesACurrentWatcherAndReportsAGapToAnOlderPosition() {
+    void restartContinuesACurrentWatcherAndAnOlderPosition() {
         start(LIMITS);
         RecordingWatch watch = watch(all()).buffering();
         WatchPosition old = watch.established();
@@ -440,7 +451,66 @@ class WatchHandlerTest {
         RecordingWatch resumed =
                 established(all().setPosition(last.get(last.size() - 2).getPosition()));
         assertThat(describe(resumed.events(1))).containsExactly("put a@2");
+        assertThat(describe(established(all().setPosition(old)).events(3)))
+                .containsExactly("put a@1", "put other@1", "put a@2");
+    }
+
+    @Test
+    void slowWatcherAndStoredPositionOutlastTheCache() {
+        start(LIMITS);
+        RecordingWatch slow = watch(range(node, "a", "b"));
+        WatchPosition stored = slow.established();
+        List<String> expected = new ArrayList<>();
+        for (int version = 1; version <= 40; version++) {
+            write(node, put("a"), put("other", 1 << 20));
+            expected.add("put a@" + version);
+        }
+
+        assertThat(gauge("cache.bytes")).isLessThanOrEqualTo(32 << 20);
+        assertThat(describe(slow.events(40))).isEqualTo(expected);
+        RecordingWatch resumed = established(range(node, "a", "b").setPosition(stored));
+        assertThat(describe(resumed.events(40))).isEqualTo(expected);
+    }
+
+    @Test
+    void watcherContinuesAfterChangesLeftTheCacheBeforeTheirDispatch() {
+        start(LIMITS);
+        RecordingWatch watch = established(range(node, "a", "b"));
+        region(node).history().setListener(() -> {});
+        write(node, put("a"));
+        region(node).history().restartAt(node.engine().applyState(region(node).id()));
+
+        established(all()); // dispatches
+
+        assertThat(describe(watch.events(1))).containsExactly("put a@1");
+    }
+
+    @Test
+    void changesExpireByAgeButThePositionOfAnIdleRangeDoesNot() {
+        start(LIMITS);
+        WatchPosition old = watch(range(node, "x", "y")).established();
+        write(node, put("a"));
+        clockOffsetMillis.set(Duration.ofMinutes(30).toMillis());
+        double oneChange = gauge("history.bytes");
+        write(node, put("b"));
+
+        clockOffsetMillis.set(Duration.ofMinutes(70).toMillis());
+        await().until(() -> gauge("history.bytes") == oneChange);
+        node.close();
+        start(LIMITS);
+
         assertThat(watch(all().setPosition(old)).next().getHistoryLost()).isTrue();
+        assertThat(describe(established(range(node, "b", "c").setPosition(old)).events(1)))
+                .containsExactly("put b@1");
+    }
+
+    @Test
+    void regionThatWasNeverWatchedStoresNoHistory() {
+        start(LIMITS);
+        write(node, put("a"));
+
+        long entries = node.engine().replicas().readHistory(KeyRange.ALL, false, Stream::count);
+        assertThat(entries).isZero();
     }
 
     @Test

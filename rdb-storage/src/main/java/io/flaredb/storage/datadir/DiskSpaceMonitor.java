@@ -61,7 +61,7 @@ public final class DiskSpaceMonitor {
         this.directory = directory;
         // Each column family may have to flush a full memtable while a WAL of the same size exists.
         // The Raft log counts as one more, because it is compacted only up to the flushed index.
-        // The column families that are created on demand hold no user values and fit in the margin.
+        // The column families that are created on demand have no WAL and fit in the margin.
         long families =
                 Stream.of(ColumnFamily.values())
                         .filter(family -> !family.isCreatedOnDemand())
@@ -115,9 +115,19 @@ public final class DiskSpaceMonitor {
 
     /** Returns whether there is enough free space to postpone Raft log compaction. */
     public boolean isAmple() {
-        return problem() == null
-                && keepsReserveAfter(
-                        Math.min(LOG_HEADROOM_BYTES, directory.diskBytes() / LOG_HEADROOM_DIVISOR));
+        return problem() == null && keepsReserveAfter(logHeadroomBytes());
+    }
+
+    private long logHeadroomBytes() {
+        return Math.min(LOG_HEADROOM_BYTES, directory.diskBytes() / LOG_HEADROOM_DIVISOR);
+    }
+
+    /**
+     * Returns whether the store could keep its watch history after writing {@code bytes}. A filling
+     * disk fails this check after {@link #isAmple}, and before it rejects writes.
+     */
+    public boolean hasSpaceForHistory(long bytes) {
+        return freeBytes() - bytes >= reserveBytes + logHeadroomBytes() / 2;
     }
 
     private boolean keepsReserveAfter(long bytes) {

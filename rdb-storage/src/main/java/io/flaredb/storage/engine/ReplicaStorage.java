@@ -47,6 +47,7 @@ import java.util.function.LongConsumer;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.ColumnFamilyHandle;
+import org.rocksdb.ReadOptions;
 import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteBatch;
 
@@ -79,6 +80,7 @@ public final class ReplicaStorage {
     private final DiskSpaceMonitor space;
     private final Map<RegionId, RaftLog> logs = new ConcurrentHashMap<>();
     private final Map<RegionId, Long> generations = new ConcurrentHashMap<>();
+    private final Object generationLock = new Object(); // held to replace data or trim a history
     final Object flushLock = new Object(); // held during a flush
 
     ReplicaStorage(
@@ -406,6 +408,40 @@ public final class ReplicaStorage {
         });
     }
 
+    /**
+     * Reads a range of {@link ColumnFamily#HISTORY} at a single point in time, without filling the
+     * block cache.
+     *
+     * @param reader receives the entries; the stream is valid only during the call
+     */
+    public <T> T readHistory(KeyRange keys, boolean reverse, Function<Stream<RawEntry>, T> reader) {
+        return rocks.use(database -> {
+            try (ReadOptions options = new ReadOptions().setFillCache(false);
+                    RangeCursor cursor =
+                            new RangeCursor(
+                                    database, ColumnFamily.HISTORY, keys, options, reverse)) {
+                return reader.apply(cursor.entries());
+            }
+        });
+    }
+
+    /**
+     * Atomically changes old entries of a region's history, in memory. The region may apply entries
+     * meanwhile.
+     *
+     * @return false if nothing was written, because the region has another {@link #generation}
+     */
+    public boolean trimHistory(RegionId region, long generation, WriteSet writes) {
+        guard.disableRecovery();
+        synchronized (generationLock) {
+            if (generation(region) != generation) {
+                return false;
+            }
+            engine.change(database -> database.writeWithoutWal(writes));
+            return true;
+        }
+    }
+
     /** Passes the ID and the stored form of each lease in a range to {@code each}, page by page. */
     public void forEachLease(KeyRange range, Consumer<RawEntry> each) {
         Bytes start = range.startInclusive();
@@ -485,8 +521,10 @@ public final class ReplicaStorage {
 
     private void commitReplacement(RegionId region, WriteSet writes, ApplyState state) {
         RegionMetadata.addChanges(writes, region, engine.applyState(region), state);
-        engine.commit(false, writes, region, state);
-        generations.merge(region, 1L, Long::sum);
+        synchronized (generationLock) {
+            engine.commit(false, writes, region, state);
+            generations.merge(region, 1L, Long::sum);
+        }
     }
 
     private static List<String> names(List<Path> files) {

@@ -63,17 +63,22 @@ public final class SpaceReclaimer implements AutoCloseable {
         boolean active = false;
         for (ColumnFamily family : ColumnFamily.replicated()) {
             if (family.isKeyedByUserKey()) {
-                boolean useful = !hasLongSnapshot();
-                active |=
-                        run(
-                                family,
-                                each ->
-                                        useful
-                                                && each.compactGarbage(
-                                                        replicas.notWritableReason() != null));
+                active |= compactGarbage(family);
             }
         }
         return active;
+    }
+
+    /** Compacts the trimmed parts of the watch history, like {@link #compactDeletedData}. */
+    public void compactTrimmedHistory() {
+        compactGarbage(ColumnFamily.HISTORY);
+    }
+
+    private boolean compactGarbage(ColumnFamily family) {
+        boolean useful = !hasLongSnapshot();
+        return run(
+                family,
+                each -> useful && each.compactGarbage(replicas.notWritableReason() != null));
     }
 
     /** A compaction would have to keep the deleted entries that such a snapshot can read. */

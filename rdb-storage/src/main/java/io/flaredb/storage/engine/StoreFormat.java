@@ -64,6 +64,7 @@ final class StoreFormat {
         if (version != EXPIRY_VERSION) {
             missing.removeIf(ColumnFamily::isCreatedOnDemand);
         }
+        missing.remove(ColumnFamily.HISTORY); // a replica is complete without its history
         if (!missing.isEmpty()) {
             throw new DataCorruptionException(
                     "data directory %s has lost the column family %s"

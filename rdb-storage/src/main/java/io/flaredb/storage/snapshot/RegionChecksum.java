@@ -21,9 +21,9 @@ import org.rocksdb.Snapshot;
 /**
  * A checksum of a replica at one point in time, for comparison with the region's other replicas.
  *
- * @param checksum covers every replicated column family and the region's version counters and
- *     variables. It consists of a CRC-32 and a CRC-32C, so it detects accidental divergence but not
- *     tampering
+ * @param checksum covers every replicated column family except the history, and the region's
+ *     version counters and variables. It consists of a CRC-32 and a CRC-32C, so it detects
+ *     accidental divergence but not tampering
  * @param rawKeys the number of raw keys
  * @param casKeys the number of CAS keys
  */
@@ -50,6 +50,9 @@ public record RegionChecksum(long checksum, long rawKeys, long casKeys) {
             Hasher hasher = new Hasher();
             Map<ColumnFamily, Long> counts = new EnumMap<>(ColumnFamily.class);
             for (ColumnFamily family : ColumnFamily.replicated()) {
+                if (family == ColumnFamily.HISTORY) {
+                    continue;
+                }
                 if (family.isCreatedOnDemand()
                         && isEmpty(store, family, family.rangeOf(region, range), options)) {
                     continue; // keeps the checksum comparable with that of older releases

@@ -7,6 +7,7 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.meta.RegionMetadata;
 import io.flaredb.storage.meta.StateKey;
+import io.flaredb.storage.mutation.KeyRangeSet;
 import io.flaredb.storage.rocks.RangeCursor;
 import io.flaredb.storage.rocks.RocksStore;
 import java.nio.file.Path;
@@ -18,8 +19,10 @@ import java.util.concurrent.CancellationException;
 import java.util.function.BooleanSupplier;
 import org.rocksdb.EnvOptions;
 import org.rocksdb.Options;
+import org.rocksdb.Range;
 import org.rocksdb.ReadOptions;
 import org.rocksdb.RocksDBException;
+import org.rocksdb.Slice;
 import org.rocksdb.Snapshot;
 import org.rocksdb.SstFileWriter;
 
@@ -48,11 +51,24 @@ public record SstExporter(
             checkComplete(store, options);
             Map<ColumnFamily, List<Path>> files = new EnumMap<>(ColumnFamily.class);
             for (ColumnFamily family : ColumnFamily.replicated()) {
-                files.put(family, export(store, options, family));
+                if (family != ColumnFamily.HISTORY || hasSpaceForHistory(store)) {
+                    files.put(family, export(store, options, family));
+                }
             }
             return new SnapshotFiles(RegionMetadata.readApplyState(store, options, region), files);
         } finally {
             store.release(snapshot);
+        }
+    }
+
+    private boolean hasSpaceForHistory(RocksStore store) {
+        KeyRange keys = ColumnFamily.HISTORY.rangeOf(region, range);
+        try (Slice start = new Slice(keys.startInclusive().unsafeArray());
+                Slice end = new Slice(KeyRangeSet.endOf(keys).unsafeArray())) {
+            long[] sizes =
+                    store.approximateSizesBytes(
+                            ColumnFamily.HISTORY, List.of(new Range(start, end)));
+            return space.hasSpaceForHistory(sizes[0]);
         }
     }
 

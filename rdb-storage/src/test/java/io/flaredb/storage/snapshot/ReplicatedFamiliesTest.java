@@ -80,8 +80,9 @@ final class ReplicatedFamiliesTest extends EngineFixture {
         populate(family);
 
         try (StorageEngine other = StorageEngine.open(otherDir, SMALL)) {
-            assertThat(checksum(other, REGION, RANGE))
-                    .isNotEqualTo(checksum(engine, REGION, RANGE));
+            assertThat(checksum(other, REGION, RANGE) == checksum(engine, REGION, RANGE))
+                    .as("the checksum ignores the entry")
+                    .isEqualTo(family == ColumnFamily.HISTORY);
             installInto(other);
             assertThat(checksum(other, REGION, RANGE)).isEqualTo(checksum(engine, REGION, RANGE));
         }

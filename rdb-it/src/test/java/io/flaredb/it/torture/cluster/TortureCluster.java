@@ -70,7 +70,7 @@ public final class TortureCluster implements AutoCloseable {
         arguments.add("--read-mode=" + options.readMode());
         arguments.add("--snapshot-count=" + SNAPSHOT_COUNT);
         arguments.add("--session-ttl=30s"); // makes idle sessions expire
-        arguments.add("--watch-history-size=64KiB"); // makes slow watchers resync
+        arguments.add("--watch-history-age=" + TortureOptions.WATCH_HISTORY_AGE.toSeconds() + "s");
         for (int i = 0; i <= replicas; i++) {
             List<String> own = new ArrayList<>(arguments);
             own.add("--row-cache-size=" + ROW_CACHE_SIZES.get(i % ROW_CACHE_SIZES.size()));

@@ -18,7 +18,8 @@ import java.util.stream.IntStream;
  * <p>Each key has one writer, which abandons the key after an unknown outcome. The history of a key
  * is therefore an exact sequence, of which only the end may be uncertain. A watcher must receive a
  * contiguous part of that sequence. It may skip changes only at a resync, and the state that it
- * then receives must be one that the key had at that time.
+ * then receives must be one that the key had at that time. A resync must have a cause; see {@link
+ * #unexplainedResyncs}.
  *
  * <p>All times are nanoseconds on one monotonic clock.
  */
@@ -66,6 +67,9 @@ public final class WatchAudit {
         }
     }
 
+    /** A time in which a full disk or a wrong clock allows a store to trim its history early. */
+    public record EarlyTrim(long from, long until) {}
+
     /** A change that took effect between two times, or possibly never if it is not certain. */
     private record Entry(Change change, long from, long until, boolean certain) {}
 
@@ -78,6 +82,7 @@ public final class WatchAudit {
         final boolean withState;
         final long from;
         long until = NEVER;
+        long reportedAt; // of a resync
 
         Baseline(KeyRange range, boolean withState, long from) {
             this.range = range;
@@ -145,6 +150,19 @@ public final class WatchAudit {
         return found;
     }
 
+    /**
+     * Returns the resyncs that have no documented cause. The watcher's position must be older than
+     * the history's age, or precede the end of an early trim. The workload has no other cause: it
+     * does not reach the history's size, deletes only small ranges, and recovers no region.
+     */
+    public synchronized List<String> unexplainedResyncs(long historyAge, List<EarlyTrim> trims) {
+        List<String> found = new ArrayList<>();
+        for (WatcherLog watcher : watchers) {
+            watcher.checkResyncs(histories, historyAge, trims, found);
+        }
+        return found;
+    }
+
     /** The events of one watcher, including those after it resumed from a cursor. Thread-safe. */
     public static final class WatcherLog {
         private final String name;
@@ -183,8 +201,10 @@ public final class WatchAudit {
                     .add(new Event(change, initial, baselines.size()));
         }
 
-        public synchronized void recordResync(KeyRange resynced) {
-            baselines.add(new Baseline(resynced, true, baselines.getFirst().from));
+        public synchronized void recordResync(KeyRange resynced, long now) {
+            Baseline resync = new Baseline(resynced, true, baselines.getFirst().from);
+            resync.reportedAt = now;
+            baselines.add(resync);
         }
 
         /** Records that the initial state and all resyncs so far are complete. */
@@ -223,6 +243,54 @@ public final class WatchAudit {
                             .ifPresent(mismatch -> found.add(describe(key, mismatch)));
                 }
             }
+        }
+
+        private synchronized void checkResyncs(
+                Map<Bytes, List<Entry>> histories,
+                long historyAge,
+                List<EarlyTrim> trims,
+                List<String> found) {
+            for (int i = 1; i < baselines.size(); i++) {
+                long now = baselines.get(i).reportedAt;
+                long position = positionTimeBefore(i, histories);
+                if (now - position < historyAge
+                        && trims.stream()
+                                .noneMatch(trim -> trim.from <= now && position <= trim.until)) {
+                    found.add(
+                            "%s: resync of %s at %.1f s without a cause; its position was at most %.1f s old"
+                                    .formatted(
+                                            name,
+                                            baselines.get(i).range,
+                                            now / 1e9,
+                                            (now - position) / 1e9));
+                }
+            }
+        }
+
+        /**
+         * Returns a time that precedes every change that a resync has skipped: the start of the
+         * last write that the watcher had received from that region.
+         */
+        private synchronized long positionTimeBefore(
+                int resync, Map<Bytes, List<Entry>> histories) {
+            Baseline baseline = baselines.get(resync);
+            long time = baseline.from;
+            for (Map.Entry<Bytes, List<Event>> ofKey : events.entrySet()) {
+                List<Event> earlier =
+                        ofKey.getValue().stream()
+                                .filter(event -> event.baselines <= resync)
+                                .toList();
+                if (baseline.range.contains(ofKey.getKey()) && !earlier.isEmpty()) {
+                    long written =
+                            histories.getOrDefault(ofKey.getKey(), List.of()).stream()
+                                    .filter(entry -> entry.change.matches(earlier.getLast().change))
+                                    .mapToLong(Entry::from)
+                                    .min()
+                                    .orElse(time);
+                    time = Math.max(time, written);
+                }
+            }
+            return time;
         }
 
         private String describe(Bytes key, String mismatch) {

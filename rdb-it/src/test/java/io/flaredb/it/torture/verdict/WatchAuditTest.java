@@ -5,7 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.it.torture.verdict.WatchAudit.Change;
+import io.flaredb.it.torture.verdict.WatchAudit.EarlyTrim;
 import io.flaredb.it.torture.verdict.WatchAudit.WatcherLog;
+import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -127,11 +129,11 @@ class WatchAuditTest {
     @Test
     void acceptsGapAtResync() {
         WatcherLog present = watcher(0, PUT_1);
-        present.recordResync(RANGE);
+        present.recordResync(RANGE, 50);
         present.recordEvent(KEY, PUT_5, true);
         present.recordSynced(50);
         WatcherLog absent = watcher(0, PUT_1);
-        absent.recordResync(RANGE);
+        absent.recordResync(RANGE, 50);
         absent.recordSynced(35);
         receive(absent, PUT_5);
 
@@ -140,9 +142,24 @@ class WatchAuditTest {
     }
 
     @Test
+    void acceptsResyncOnlyOfAnOldPositionOrAfterAnEarlyTrim() {
+        WatcherLog log = watcher(0, PUT_1, PUT_2);
+        log.recordResync(RANGE, 50);
+        log.recordEvent(KEY, PUT_5, true);
+
+        assertThat(audit.unexplainedResyncs(30, List.of())).isEmpty();
+        assertThat(audit.unexplainedResyncs(31, List.of(new EarlyTrim(15, 25)))).isEmpty();
+        List<EarlyTrim> unrelated = List.of(new EarlyTrim(5, 19), new EarlyTrim(51, 60));
+        assertThat(audit.unexplainedResyncs(31, unrelated))
+                .singleElement()
+                .asString()
+                .contains("without a cause");
+    }
+
+    @Test
     void resyncOfAnotherRangeExcusesNoGap() {
         WatcherLog log = watcher(0, PUT_1);
-        log.recordResync(new KeyRange(Bytes.utf8("a"), Bytes.utf8("b")));
+        log.recordResync(new KeyRange(Bytes.utf8("a"), Bytes.utf8("b")), 50);
         log.recordSynced(35);
         receive(log, PUT_5);
 
@@ -152,7 +169,7 @@ class WatchAuditTest {
     @Test
     void detectsResyncToAnEarlierState() {
         WatcherLog log = watcher(0, PUT_1, PUT_2);
-        log.recordResync(RANGE);
+        log.recordResync(RANGE, 50);
         log.recordEvent(KEY, PUT_1, true);
 
         assertMismatch("received PUT of version 1 as current state");
@@ -161,7 +178,7 @@ class WatchAuditTest {
     @Test
     void detectsGapAfterResync() {
         WatcherLog log = watcher(0);
-        log.recordResync(RANGE);
+        log.recordResync(RANGE, 50);
         log.recordSynced(5);
         receive(log, PUT_5);
 

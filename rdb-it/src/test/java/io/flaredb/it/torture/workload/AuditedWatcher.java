@@ -147,7 +147,8 @@ final class AuditedWatcher {
                     log.recordEvent(delete.key(), Change.delete(delete.version()), false);
             case WatchEvent.Expire expire ->
                     log.recordEvent(expire.key(), Change.expire(expire.version()), false);
-            case WatchEvent.Resync resync -> log.recordResync(resync.range());
+            case WatchEvent.Resync resync ->
+                    log.recordResync(resync.range(), context.executor.nanos());
             case WatchEvent.Synced _ -> log.recordSynced(context.executor.nanos());
         }
     }

@@ -199,7 +199,8 @@ public final class CoordinationWorkload {
      * @param reader a client of the cluster after the faults
      * @param recovered whether the cluster has recovered; otherwise progress is not required
      */
-    public Coverage check(FlareDb reader, boolean recovered) throws InterruptedException {
+    public Coverage check(FlareDb reader, boolean recovered, List<WatchAudit.EarlyTrim> earlyTrims)
+            throws InterruptedException {
         if (recovered) {
             writerThreads.run(
                     "final reads of expiring keys",
@@ -220,6 +221,9 @@ public final class CoordinationWorkload {
                     .mismatches()
                     .forEach(mismatch -> problems.report(Kind.WATCH_MISMATCH, mismatch));
         }
+        watchAudit
+                .unexplainedResyncs(TortureOptions.WATCH_HISTORY_AGE.toNanos(), earlyTrims)
+                .forEach(resync -> problems.report(Kind.WATCH_MISMATCH, resync));
         expiryAudit.check();
         return new Coverage(
                 watchAudit.events(),

@@ -84,7 +84,8 @@ public final class SnapshotStreamTarget implements FuzzTarget {
     @Override
     public void run(byte[] input) throws IOException {
         SnapshotReceiver receiver =
-                new SnapshotReceiver(new RaftPeer(2, 2), null, this::createStaging, bytes -> {});
+                new SnapshotReceiver(
+                        new RaftPeer(2, 2), null, this::createStaging, bytes -> {}, bytes -> true);
         RecordingCall call = new RecordingCall();
         receiver.beforeStart(call);
         Map<String, ByteString> expected = new TreeMap<>();

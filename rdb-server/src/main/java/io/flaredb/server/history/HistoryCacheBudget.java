@@ -5,30 +5,30 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Limits the total memory of a store's {@link ChangeHistory change histories}. It evicts from the
- * largest history, so a busy region cannot take an equal share away from a quiet one. Thread-safe.
+ * Limits the total memory of a store's {@link HistoryCache history caches}. It evicts from the
+ * largest cache, so a busy region cannot take an equal share away from a quiet one. Thread-safe.
  */
-public final class HistoryBudget {
+final class HistoryCacheBudget {
     private final long maxBytes;
     private final AtomicLong usedBytes = new AtomicLong();
-    private final Set<ChangeHistory> histories = ConcurrentHashMap.newKeySet();
+    private final Set<HistoryCache> caches = ConcurrentHashMap.newKeySet();
 
     /** Creates a budget. The newest batch of changes may exceed it until the next one arrives. */
-    public HistoryBudget(long maxBytes) {
+    HistoryCacheBudget(long maxBytes) {
         this.maxBytes = maxBytes;
     }
 
-    /** Returns the approximate heap size of all histories in bytes. */
-    public long usedBytes() {
+    /** Returns the approximate heap size of all caches in bytes. */
+    long usedBytes() {
         return usedBytes.get();
     }
 
-    void register(ChangeHistory history) {
-        histories.add(history);
+    void register(HistoryCache cache) {
+        caches.add(cache);
     }
 
-    void unregister(ChangeHistory history) {
-        histories.remove(history);
+    void unregister(HistoryCache cache) {
+        caches.remove(cache);
     }
 
     void add(long bytes) {
@@ -36,27 +36,27 @@ public final class HistoryBudget {
     }
 
     /**
-     * Evicts events until the histories fit. The caller must not hold the lock of a history.
+     * Evicts events until the caches fit. The caller must not hold the lock of a cache.
      *
-     * @param grown the history that has just grown. It keeps its newest batch, which its watchers
+     * @param grown the cache that has just grown. It keeps its newest batch, which its watchers
      *     cannot have read yet
      */
-    void enforce(ChangeHistory grown) {
+    void enforce(HistoryCache grown) {
         while (usedBytes.get() > maxBytes) {
-            ChangeHistory largest = grown;
+            HistoryCache largest = grown;
             long largestBytes = 0;
             long secondBytes = 0;
-            for (ChangeHistory history : histories) {
-                long bytes = history.sizeBytes();
+            for (HistoryCache cache : caches) {
+                long bytes = cache.sizeBytes();
                 if (bytes > largestBytes) {
-                    largest = history;
+                    largest = cache;
                     secondBytes = largestBytes;
                     largestBytes = bytes;
                 } else {
                     secondBytes = Math.max(secondBytes, bytes);
                 }
             }
-            // Small steps keep histories of similar size level with each other.
+            // Small steps keep caches of similar size level with each other.
             long step = Math.max(largestBytes - secondBytes, largestBytes / 16 + 1);
             if (!largest.evict(Math.min(step, usedBytes.get() - maxBytes), largest == grown)) {
                 return;

@@ -3,6 +3,7 @@ package io.flaredb.server.watch;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.server.admission.ReadPool;
+import io.flaredb.server.history.HistoryPage;
 import io.flaredb.server.history.HistoryPosition;
 import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.DataCorruptionException;
@@ -11,12 +12,17 @@ import io.flaredb.storage.engine.AppliedPage;
 import io.flaredb.storage.engine.RangeScan;
 import io.flaredb.storage.engine.StorageEngine;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** Reads the pages of a watch's initial state on the store's read pool. Thread-safe. */
-final class InitialStateReader {
+/**
+ * Reads the pages of a watch's initial state and of the stored history on the store's read pool.
+ * Thread-safe.
+ */
+final class WatchPageReader {
     /**
      * The keys of a range at one position of the region's history.
      *
@@ -33,15 +39,22 @@ final class InitialStateReader {
     private final ReadPool pool;
     private final Consumer<Throwable> onCorruption;
 
-    InitialStateReader(StorageEngine engine, ReadPool pool, Consumer<Throwable> onCorruption) {
+    WatchPageReader(StorageEngine engine, ReadPool pool, Consumer<Throwable> onCorruption) {
         this.engine = engine;
         this.pool = pool;
         this.onCorruption = onCorruption;
     }
 
-    /** Returns the position after the last entry that a replica has applied. Never blocks. */
-    HistoryPosition appliedPosition(RegionPeer peer) {
-        return HistoryPosition.afterEntry(engine.appliedIndex(peer.id()));
+    /**
+     * Returns the position after a replica's log. No valid position is beyond that of the leader.
+     * The applied index is no such bound: entries without effect advance it only in a snapshot
+     * install.
+     */
+    HistoryPosition logEnd(RegionPeer peer) {
+        return HistoryPosition.afterEntry(
+                Math.max(
+                        engine.appliedIndex(peer.id()),
+                        engine.replicas().log(peer.id()).lastIndex()));
     }
 
     /**
@@ -52,23 +65,45 @@ final class InitialStateReader {
     CompletableFuture<Page> read(RegionPeer peer, KeyRange range, int maxBytes) {
         int limit = Math.clamp(maxBytes / Watcher.EVENT_OVERHEAD_BYTES, 1, 1_000);
         RangeScan scan = new RangeScan(range, limit, maxBytes);
+        return submit(peer, () -> toPage(engine.scanVersioned(peer.id(), scan)));
+    }
+
+    /** Reads the first page of a backlog. The result is empty if there is a gap. Never blocks. */
+    CompletableFuture<Optional<HistoryPage>> read(
+            RegionPeer peer, Watcher.Backlog backlog, int maxBytes) {
+        return submit(
+                peer,
+                () ->
+                        Optional.ofNullable(
+                                peer.history()
+                                        .readStored(
+                                                backlog.range(),
+                                                backlog.from(),
+                                                backlog.until(),
+                                                maxBytes)));
+    }
+
+    private <T> CompletableFuture<T> submit(RegionPeer peer, Supplier<T> read) {
         try {
-            return CompletableFuture.supplyAsync(() -> scan(peer, scan), pool::submit);
+            return CompletableFuture.supplyAsync(() -> readChecked(peer, read), pool::submit);
         } catch (RuntimeException e) {
             return CompletableFuture.failedFuture(e);
         }
     }
 
-    private Page scan(RegionPeer peer, RangeScan scan) {
+    private <T> T readChecked(RegionPeer peer, Supplier<T> read) {
         long snapshotInstalls = peer.snapshotInstallCount();
-        AppliedPage read;
         try {
-            read = engine.scanVersioned(peer.id(), scan);
+            T result = read.get();
+            peer.checkDataUnchanged(snapshotInstalls);
+            return result;
         } catch (DataCorruptionException e) {
             onCorruption.accept(e);
             throw e;
         }
-        peer.checkDataUnchanged(snapshotInstalls);
+    }
+
+    private static Page toPage(AppliedPage read) {
         long sizeBytes = 0;
         for (CasEntry entry : read.page().entries()) {
             sizeBytes += Watcher.EVENT_OVERHEAD_BYTES + entry.key().size() + entry.value().size();

@@ -1,0 +1,257 @@
+package io.flaredb.server.history;
+
+import com.google.common.collect.Comparators;
+import com.google.common.collect.Iterators;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.storage.ColumnFamily;
+import io.flaredb.storage.RegionId;
+import io.flaredb.storage.engine.ReplicaStorage;
+import io.flaredb.storage.mutation.Mutation;
+import io.flaredb.storage.mutation.RangeDeletion;
+import io.flaredb.storage.mutation.WriteSet;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The entries of one replica in the history column family.
+ *
+ * <pre>
+ * region u64                                -> {@link TrimSummary}
+ * region u64 | log index u64 | ordinal u32  -> the {@link HistoryRecord} that ends at this position
+ * </pre>
+ *
+ * <p>Every applied change is either in a record or covered by the summary. A record is written
+ * atomically with its changes, and is deleted atomically with an update of the summary.
+ *
+ * <p>The apply thread appends, the retention thread trims, and any thread may read. They share no
+ * lock. An instance is valid until a snapshot replaces the replica's data.
+ */
+final class StoredHistory {
+    private static final int KEY_BYTES = Long.BYTES + HistoryPosition.BYTES;
+
+    /** A record ends at this size, because a reader decodes all of it. */
+    private static final int RECORD_BYTES = 32 << 10;
+
+    /** Bounds the time for which a read occupies its thread. */
+    private static final long SCAN_BYTES = 1 << 20;
+
+    /** Bounds the time for which a trim delays other regions and a shutdown. */
+    private static final long TRIM_BYTES = 64 << 20;
+
+    /** The end of the newest record. */
+    private record Tail(HistoryPosition position, long offset) {}
+
+    private final ReplicaStorage storage;
+    private final RegionId region;
+    private final KeyRange keys;
+    private final long generation;
+    private volatile TrimSummary trimmed;
+    private volatile Tail committed;
+
+    // Owned by the apply thread.
+    private Tail appended;
+    private boolean summaryStored;
+
+    /** The time of the oldest record, if a trim has seen it. Owned by the retention thread. */
+    private long oldestMillis = Long.MIN_VALUE;
+
+    /** Loads a history. If none is stored, it starts after {@code appliedIndex}. */
+    StoredHistory(ReplicaStorage storage, RegionId region, long appliedIndex) {
+        this.storage = storage;
+        this.region = region;
+        this.keys = ColumnFamily.HISTORY.rangeOf(region, KeyRange.ALL);
+        this.generation = storage.generation(region);
+        Optional<TrimSummary> summary =
+                lastValue(new KeyRange(summaryKey(), summaryKey().next())).map(TrimSummary::decode);
+        this.summaryStored = summary.isPresent();
+        this.trimmed = summary.orElse(new TrimSummary(HistoryPosition.afterEntry(appliedIndex)));
+        this.appended =
+                lastValue(keysAfter(trimmed.end()))
+                        .map(HistoryRecord::decode)
+                        .map(record -> new Tail(record.end(), record.endOffset()))
+                        .orElse(new Tail(trimmed.end(), trimmed.endOffset()));
+        this.committed = appended;
+    }
+
+    /** Returns the position from which no change has been applied. */
+    HistoryPosition end() {
+        return committed.position();
+    }
+
+    /** Returns the position from which no change has been trimmed. */
+    HistoryPosition start() {
+        return trimmed.end();
+    }
+
+    /** Returns the uncompressed size of the records and their keys. */
+    long sizeBytes() {
+        long startOffset = trimmed.endOffset(); // first, so that the result is not negative
+        return committed.offset() - startOffset;
+    }
+
+    /** Returns the writes that append events. Call {@link #onCommitted} after their commit. */
+    WriteSet append(List<HistoryEvent> events, long nowMillis) {
+        WriteSet writes = new WriteSet();
+        if (!summaryStored) {
+            writes.add(new Mutation(ColumnFamily.HISTORY, summaryKey(), trimmed.encode()));
+        }
+        appended = committed;
+        int next = 0;
+        while (next < events.size()) {
+            int first = next;
+            long bytes = KEY_BYTES + HistoryRecord.HEADER_BYTES;
+            while (next < events.size() && bytes < RECORD_BYTES) {
+                bytes += HistoryRecord.sizeOf(events.get(next++));
+            }
+            var record =
+                    new HistoryRecord(
+                            appended.offset() + bytes, nowMillis, events.subList(first, next));
+            writes.add(new Mutation(ColumnFamily.HISTORY, key(record.end()), record.encode()));
+            appended = new Tail(record.end(), record.endOffset());
+        }
+        return writes;
+    }
+
+    void onCommitted() {
+        summaryStored = true;
+        committed = appended;
+    }
+
+    /** See {@link TrimSummary#mayInclude}. Never blocks. */
+    boolean hasGap(KeyRange range, HistoryPosition from) {
+        return trimmed.mayInclude(range, from);
+    }
+
+    /** See {@link ChangeHistory#readStored}. */
+    @Nullable HistoryPage read(
+            KeyRange range, HistoryPosition from, HistoryPosition until, int maxBytes) {
+        HistoryPage page =
+                scan(
+                        keysAfter(Comparators.max(from, start())),
+                        records -> collect(records, range, from, until, maxBytes));
+        // Check last: a concurrent trim publishes its summary before it deletes records.
+        return hasGap(range, from) || storage.generation(region) != generation ? null : page;
+    }
+
+    private static HistoryPage collect(
+            Iterator<HistoryRecord> records,
+            KeyRange range,
+            HistoryPosition from,
+            HistoryPosition until,
+            int maxBytes) {
+        List<HistoryEvent> events = new ArrayList<>();
+        long bytes = 0;
+        long scannedBytes = 0;
+        while (records.hasNext()) {
+            HistoryRecord record = records.next();
+            for (HistoryEvent event : record.events()) {
+                if (!event.before().isBefore(until)) {
+                    return new HistoryPage(events, until, bytes);
+                }
+                if (event.before().isBefore(from) || !event.affects(range)) {
+                    continue;
+                }
+                if (!events.isEmpty() && bytes + event.sizeBytes() > maxBytes) {
+                    return new HistoryPage(events, event.before(), bytes);
+                }
+                events.add(event);
+                bytes += event.sizeBytes();
+            }
+            scannedBytes += record.sizeBytes();
+            if (scannedBytes >= SCAN_BYTES || bytes >= maxBytes) {
+                return new HistoryPage(events, record.end(), bytes);
+            }
+        }
+        return new HistoryPage(events, until, bytes);
+    }
+
+    /** Returns false if no record is older than a time. Never blocks. */
+    boolean mayHaveRecordBefore(long timeMillis) {
+        return sizeBytes() > 0 && oldestMillis < timeMillis;
+    }
+
+    /**
+     * Deletes the oldest records while they exceed a size or precede a time. One call deletes about
+     * {@link #TRIM_BYTES} at most.
+     *
+     * @return the size of the deleted records
+     */
+    long trim(long maxBytes, long beforeMillis) {
+        if (storage.isInstalling(region)) {
+            return 0;
+        }
+        TrimSummary previous = trimmed;
+        Tail tail = committed;
+        TrimSummary next =
+                scan(
+                        keysBetween(previous.end(), tail.position()),
+                        records -> summarize(records, tail.offset() - maxBytes, beforeMillis));
+        if (next.end().equals(previous.end())) {
+            return 0;
+        }
+        WriteSet writes = new WriteSet();
+        writes.add(
+                new RangeDeletion(ColumnFamily.HISTORY, keysBetween(previous.end(), next.end())));
+        writes.add(new Mutation(ColumnFamily.HISTORY, summaryKey(), next.encode()));
+        trimmed = next;
+        return storage.trimHistory(region, generation, writes)
+                ? next.endOffset() - previous.endOffset()
+                : 0;
+    }
+
+    private TrimSummary summarize(
+            Iterator<HistoryRecord> records, long beforeOffset, long beforeMillis) {
+        TrimSummary summary = trimmed.copy();
+        long maxOffset = summary.endOffset() + TRIM_BYTES;
+        oldestMillis = Long.MIN_VALUE;
+        while (summary.endOffset() < maxOffset && records.hasNext()) {
+            HistoryRecord record = records.next();
+            if (summary.endOffset() >= beforeOffset && record.timeMillis() >= beforeMillis) {
+                oldestMillis = record.timeMillis();
+                break;
+            }
+            summary.add(record);
+        }
+        return summary;
+    }
+
+    private <T> T scan(KeyRange range, Function<Iterator<HistoryRecord>, T> reader) {
+        return storage.readHistory(
+                range,
+                false,
+                entries ->
+                        reader.apply(
+                                Iterators.transform(
+                                        entries.iterator(),
+                                        entry -> HistoryRecord.decode(entry.value()))));
+    }
+
+    private Optional<Bytes> lastValue(KeyRange range) {
+        return storage.readHistory(
+                range, true, entries -> entries.findFirst().map(entry -> entry.value()));
+    }
+
+    private Bytes summaryKey() {
+        return keys.startInclusive();
+    }
+
+    private KeyRange keysAfter(HistoryPosition from) {
+        return new KeyRange(key(from).next(), keys.endExclusive());
+    }
+
+    private KeyRange keysBetween(HistoryPosition from, HistoryPosition until) {
+        return new KeyRange(key(from).next(), key(until).next());
+    }
+
+    private Bytes key(HistoryPosition end) {
+        ByteBuffer key = ByteBuffer.allocate(KEY_BYTES).putLong(region.value());
+        end.writeTo(key);
+        return Bytes.wrap(key.array());
+    }
+}
