@@ -10,9 +10,11 @@ import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.VersionedEntry;
+import io.flaredb.client.VersionedValue;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.recipe.DistributedLock;
@@ -27,17 +29,23 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
@@ -58,7 +66,13 @@ abstract class RecipeContract {
 
     FlareDb db;
 
-    abstract FlareDb open(Path dataDir);
+    /** The executor of {@link #db}, which a test may replace. */
+    private volatile Executor executor = ForkJoinPool.commonPool();
+
+    /** Blocks callbacks until the test has ended. */
+    CompletableFuture<Void> testEnded;
+
+    abstract FlareDb open(Path dataDir, FlareDbOptions options);
 
     /** Returns a client that shares no lock state with {@link #db}, if the backend allows one. */
     abstract FlareDb otherClient();
@@ -67,13 +81,132 @@ abstract class RecipeContract {
 
     @BeforeAll
     void start(@TempDir Path dataDir) {
-        db = open(dataDir);
+        db = open(dataDir, FlareDbContract.OPTIONS.withExecutor(task -> executor.execute(task)));
     }
 
     @AfterAll
     void stop() {
         db.close();
         stopServers();
+    }
+
+    @BeforeEach
+    void startTest() {
+        testEnded = new CompletableFuture<>();
+    }
+
+    @AfterEach
+    void endTest() {
+        executor = ForkJoinPool.commonPool();
+        testEnded.complete(null);
+    }
+
+    @Test
+    void waiterOutsideTheWatchedWindowNoticesAHandoff() throws Exception {
+        Bytes name = utf8("window");
+        db.cas().put(name, utf8("holder"));
+        LeaseId others = db.leases().grantUnmanaged(LONG_TTL);
+        for (int ticket = 1; ticket <= 8; ticket++) {
+            db.cas()
+                    .put(
+                            utf8("window\0waiter/%016x-%s".formatted(ticket, others)),
+                            Bytes.EMPTY,
+                            Expiry.lease(others));
+        }
+        CompletableFuture<HeldLock> first = enqueue(db, name);
+        CompletableFuture<HeldLock> second = enqueue(db, name);
+        Bytes key = keysOf(name).getLast();
+        VersionedValue queued = db.cas().get(key).orElseThrow();
+
+        db.cas()
+                .batch(
+                        List.of(
+                                CasOperation.put(
+                                        name,
+                                        queued.value(),
+                                        Expiry.lease(queued.lease().orElseThrow())),
+                                CasOperation.delete(key, queued.version())));
+
+        result(second).close();
+        assertThat(first).isNotDone();
+        db.leases().revoke(others);
+        result(first).close();
+    }
+
+    @Test
+    void reportsLossesWhileTheExecutorAndOtherCallbacksAreBlocked() throws Exception {
+        executor = testEnded::thenRun;
+        int callbacks = 300;
+        AtomicInteger started = new AtomicInteger();
+        Runnable blocking =
+                () -> {
+                    started.incrementAndGet();
+                    testEnded.join();
+                };
+        Bytes name = utf8("blocked-callbacks");
+        try (Lease lease = db.leases().grant(LONG_TTL);
+                HeldLock held = lock(db, name).acquire()) {
+            for (int i = 0; i < callbacks; i++) {
+                lease.onLost(blocking);
+            }
+            CompletableFuture<Thread> notified = new CompletableFuture<>();
+            held.onLost(blocking);
+            held.onLost(() -> notified.complete(Thread.currentThread()));
+            held.onLost(blocking);
+
+            db.leases().revoke(lease.id());
+            db.leases().revoke(db.cas().get(name).orElseThrow().lease().orElseThrow());
+
+            assertThat(result(notified).isVirtual()).isFalse();
+            awaitTrue(() -> started.get() == callbacks + 2);
+        }
+    }
+
+    @Test
+    void reportsTheLossToAHolderThatWorksOnADirectExecutor() throws Exception {
+        executor = Runnable::run;
+        Bytes name = utf8("direct-executor");
+        long first = db.cas().put(name, utf8("first holder"));
+        CompletableFuture<HeldLock> working = new CompletableFuture<>();
+        var _ =
+                enqueue(db, name)
+                        .thenAccept(held -> {
+                            working.complete(held);
+                            testEnded.join();
+                        });
+        var _ = db.cas().async().delete(name, first);
+        HeldLock held = result(working);
+
+        var _ = db.cas().async().delete(name, held.token());
+
+        result(lossOf(held));
+        held.close();
+    }
+
+    @Test
+    void blockedListenersShareFewThreadsAndDelayNoOtherWatch() throws Exception {
+        int count = 300;
+        Bytes key = utf8("many-listeners");
+        Set<Thread> threads = ConcurrentHashMap.newKeySet();
+        List<Watch> watches = new ArrayList<>();
+        for (int i = 0; i < count; i++) {
+            watches.add(
+                    db.watches()
+                            .watch(
+                                    key,
+                                    event -> {
+                                        db.recipes().cache(key).close();
+                                        threads.add(Thread.currentThread());
+                                        testEnded.join();
+                                    }));
+        }
+
+        db.cas().put(key, Bytes.EMPTY);
+
+        awaitTrue(() -> threads.size() == count);
+        watches.forEach(Watch::close);
+        assertThat(threads.stream().filter(thread -> !thread.isVirtual()).count())
+                .isLessThanOrEqualTo(64);
     }
 
     @Test
@@ -345,7 +478,7 @@ abstract class RecipeContract {
     }
 
     List<Bytes> keysOf(Bytes name) {
-        return db.cas().scan(KeyRange.startingWith(name), 100).stream()
+        return db.cas().scan(KeyRange.startingWith(name), 1000).stream()
                 .map(VersionedEntry::key)
                 .toList();
     }

@@ -9,12 +9,14 @@ import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.Expiry;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.coordination.RecipeClient;
 import io.flaredb.client.lease.LeaseId;
+import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.recipe.DistributedLock;
 import io.flaredb.client.recipe.HeldLock;
 import io.flaredb.client.recipe.PrefixCache;
@@ -45,9 +47,9 @@ class RemoteRecipeTest extends RecipeContract {
     private LocalCluster cluster;
 
     @Override
-    FlareDb open(Path dataDir) {
+    FlareDb open(Path dataDir, FlareDbOptions options) {
         cluster = LocalCluster.start(dataDir);
-        return FlareDb.connect(cluster.placementAddress(), FlareDbContract.OPTIONS);
+        return FlareDb.connect(cluster.placementAddress(), options);
     }
 
     @Override
@@ -261,10 +263,104 @@ class RemoteRecipeTest extends RecipeContract {
         }
     }
 
+    @Test
+    void holderWithAStalledWatchNoticesThatItsLockWasBroken() throws Exception {
+        Bytes name = utf8("stalled");
+        try (Timer timer = new Timer("stalled-holder")) {
+            RecipeClient stalled = recipes(db, new SilentWatches(), timer);
+            HeldLock held = stalled.lock(name, Duration.ofSeconds(2)).acquire();
+
+            db.cas().delete(name, held.token());
+
+            result(lossOf(held));
+            stalled.close();
+        }
+    }
+
+    @Test
+    void holderThatCannotReadItsLockGivesItUp() throws Exception {
+        Bytes name = utf8("unconfirmed");
+        FlareDb reader = otherClient();
+        try (Timer timer = new Timer("unconfirmed-holder")) {
+            AsyncWatches watches = reader.watches().async();
+            RecipeClient recipes =
+                    new RecipeClient(
+                            reader.cas().async(),
+                            db.leases().async(),
+                            watches,
+                            watches,
+                            timer,
+                            FlareDbContract.OPTIONS);
+            HeldLock held = recipes.lock(name, Duration.ofSeconds(1)).acquire();
+
+            reader.close(); // the lease can still be renewed
+
+            result(lossOf(held));
+            lock(db, name).acquire().close();
+            recipes.close();
+        }
+    }
+
+    @Test
+    void handoffInALongQueueNotifiesFewClients() throws Exception {
+        int count = 150;
+        Bytes name = utf8("long-queue");
+        AtomicInteger events = new AtomicInteger();
+        ClientMetrics metrics =
+                new ClientMetrics() {
+                    @Override
+                    public void watchEventDelivered(boolean resync) {
+                        events.incrementAndGet();
+                    }
+                };
+        List<RecipeClient> clients = new ArrayList<>();
+        try (Timer timer = new Timer("long-queue");
+                FlareDb shared =
+                        FlareDb.connect(
+                                cluster.placementAddress(),
+                                FlareDbContract.OPTIONS.withMetrics(metrics))) {
+            HeldLock held = lock(db, name).acquire();
+            List<CompletableFuture<HeldLock>> waiters = new ArrayList<>();
+            for (int i = 0; i < count; i++) {
+                clients.add(recipes(shared, shared.watches().async(), timer));
+                waiters.add(clients.getLast().async().lock(name, LONG_TTL).acquire());
+                awaitTrue(() -> keysOf(name).size() == waiters.size() + 1);
+            }
+            List<CompletableFuture<HeldLock>> leaving = waiters.subList(40, 50);
+            leaving.forEach(waiter -> waiter.cancel(false));
+            leaving.clear();
+
+            for (CompletableFuture<HeldLock> waiter : waiters) {
+                held.close();
+                held = result(waiter);
+            }
+            held.close();
+
+            assertThat(events.get() / count).as("events per acquisition").isLessThan(60);
+            clients.forEach(RecipeClient::close);
+        }
+    }
+
+    /** Neither establishes nor fails a watch. */
+    private static final class SilentWatches implements AsyncWatches {
+        @Override
+        public CompletableFuture<Watch> watch(
+                KeyRange range, WatchOptions options, WatchListener listener) {
+            return new CompletableFuture<>();
+        }
+
+        @Override
+        public CompletableFuture<Watch> watch(
+                Bytes key, WatchOptions options, WatchListener listener) {
+            return new CompletableFuture<>();
+        }
+    }
+
     private static RecipeClient recipes(FlareDb client, AsyncWatches watches, Timer timer) {
         return new RecipeClient(
                 client.cas().async(),
                 client.leases().async(),
+                watches,
                 watches,
                 timer,
                 FlareDbContract.OPTIONS);

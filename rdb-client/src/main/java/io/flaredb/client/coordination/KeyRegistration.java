@@ -10,6 +10,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.keepalive.NonBlockingCallback;
 import io.flaredb.client.lease.AsyncLeases;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.recipe.Registration;
@@ -149,7 +150,7 @@ final class KeyRegistration implements Registration, WatchListener {
     private void onLease(Lease valid) {
         lease = valid;
         changes++;
-        valid.onLost(() -> loop.execute(this::advance));
+        valid.onLost((NonBlockingCallback) () -> loop.execute(this::advance));
     }
 
     private <T> void send(CompletableFuture<T> request, Consumer<T> onSuccess) {

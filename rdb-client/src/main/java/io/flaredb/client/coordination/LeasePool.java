@@ -3,6 +3,7 @@ package io.flaredb.client.coordination;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.coordination.CoordinationLoop.Delay;
+import io.flaredb.client.keepalive.NonBlockingCallback;
 import io.flaredb.client.lease.AsyncLeases;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
@@ -35,12 +36,16 @@ final class LeasePool {
     static final class PooledLease {
         private final Lease lease;
         private final Duration ttl;
-        private Runnable onLost = () -> {};
+        private volatile Runnable onLost = () -> {};
         private Delay eviction = Delay.none();
 
         private PooledLease(Lease lease, Duration ttl) {
             this.lease = lease;
             this.ttl = ttl;
+        }
+
+        Duration ttl() {
+            return ttl;
         }
 
         LeaseId id() {
@@ -57,7 +62,10 @@ final class LeasePool {
             return lease.remaining();
         }
 
-        /** Replaces the callback. The borrower must check {@link #isValid} afterwards. */
+        /**
+         * Replaces the callback, which runs on any thread. The borrower must check {@link #isValid}
+         * afterwards.
+         */
         void onLost(Runnable callback) {
             onLost = callback;
         }
@@ -84,7 +92,7 @@ final class LeasePool {
         return leases.grant(ttl)
                 .thenApply(lease -> {
                     PooledLease pooled = new PooledLease(lease, ttl);
-                    lease.onLost(() -> loop.execute(() -> pooled.onLost.run()));
+                    lease.onLost((NonBlockingCallback) () -> pooled.onLost.run());
                     return pooled;
                 });
     }

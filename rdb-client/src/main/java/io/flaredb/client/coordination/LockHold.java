@@ -1,5 +1,6 @@
 package io.flaredb.client.coordination;
 
+import com.google.common.collect.Comparators;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CasBatchResult;
 import io.flaredb.client.CasOperation;
@@ -13,11 +14,13 @@ import io.flaredb.client.blocking.FutureWaiter;
 import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.coordination.CoordinationLoop.Delay;
 import io.flaredb.client.coordination.LeasePool.PooledLease;
+import io.flaredb.client.lease.Lease;
 import io.flaredb.client.recipe.Leadership;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -36,6 +39,7 @@ final class LockHold implements Leadership, LockManager.Contender {
     private final LockManager manager;
     private final LockKeys keys;
     private final PooledLease lease;
+    private final Lease confirmation;
 
     /** The key with which the holder waited. The view may still contain it. */
     private final @Nullable Bytes formerWaiterKey;
@@ -63,17 +67,22 @@ final class LockHold implements Leadership, LockManager.Contender {
         this.lease = lease;
         this.token = token;
         this.formerWaiterKey = formerWaiterKey;
+        this.confirmation = manager.confirmer.start(this, lease.id(), lease.ttl());
     }
 
     void start() {
         manager.add(this);
         lease.onLost(this::markLost);
+        confirmation.onLost(this::markLost);
         LockQueue queue = manager.queue(keys);
         if (queue != null) {
-            queue.subscribe(this);
+            queue.addHolder(this);
         }
         if (queue == null || !viewShowsToken(queue)) {
             nextWatch = manager.loop.after(WATCH_DELAY_NANOS, this::watch);
+        }
+        if (!lease.isValid()) {
+            markLost();
         }
     }
 
@@ -87,22 +96,26 @@ final class LockHold implements Leadership, LockManager.Contender {
         if (closing || lost.isDone()) {
             return;
         }
-        LockQueue queue = manager.subscribe(keys, this);
-        if (queue.isSynced() && !viewShowsToken(queue)) {
-            readKey();
+        LockQueue queue = manager.openQueue(keys);
+        queue.addHolder(this);
+        if (queue.showsFront() && !viewShowsToken(queue)) {
+            manager.loop.when(readKey(), confirmed -> {}, error -> watchAgainLater());
         }
     }
 
-    private void readKey() {
+    /**
+     * Returns whether the key is still attached to the holder's lease. May be called on any thread.
+     */
+    CompletableFuture<Boolean> readKey() {
         long expected = token;
-        manager.loop.when(
-                manager.cas.get(keys.name()),
-                holder -> {
+        return manager.cas
+                .get(keys.name())
+                .thenApply(holder -> {
                     if (holder.isEmpty() || holder.get().version() != expected) {
-                        versionEnded(expected);
+                        manager.loop.execute(() -> versionEnded(expected));
                     }
-                },
-                error -> watchAgainLater());
+                    return holder.flatMap(VersionedValue::lease).equals(Optional.of(lease.id()));
+                });
     }
 
     private void watchAgainLater() {
@@ -127,7 +140,7 @@ final class LockHold implements Leadership, LockManager.Contender {
         watch();
     }
 
-    /** The lock remains valid without a watch, for example at a store's limit on watches. */
+    /** Reads can confirm the lock without a watch, for example at a store's limit on watches. */
     @Override
     public void onFailure(Throwable error) {
         readKey();
@@ -148,18 +161,25 @@ final class LockHold implements Leadership, LockManager.Contender {
         }
     }
 
-    /** Does not revoke the lease, because the application may still be stopping its work. */
+    /**
+     * Does not revoke the lease, because the application may still be stopping its work. May be
+     * called on any thread, so that a busy loop cannot delay the callbacks.
+     */
     private void markLost() {
-        if (!closing) {
-            lost.complete(null);
+        if (!closing && lost.complete(null)) {
             lease.stopRenewing();
-            stopWatching();
+            manager.loop.execute(this::stopWatching);
         }
     }
 
     private void stopWatching() {
+        confirmation.close();
         nextWatch.cancel();
-        manager.remove(this, keys);
+        manager.remove(this);
+        LockQueue queue = manager.queue(keys);
+        if (queue != null) {
+            queue.removeHolder(this);
+        }
     }
 
     @Override
@@ -174,18 +194,20 @@ final class LockHold implements Leadership, LockManager.Contender {
 
     @Override
     public boolean isHeld() {
-        return !closing && !lost.isDone() && lease.isValid();
+        return !closing && !lost.isDone() && lease.isValid() && confirmation.isValid();
     }
 
     @Override
     public Duration remaining() {
-        return isHeld() ? lease.remaining() : Duration.ZERO;
+        return isHeld()
+                ? Comparators.min(lease.remaining(), confirmation.remaining())
+                : Duration.ZERO;
     }
 
     @Override
     public void onLost(Runnable callback) {
         Objects.requireNonNull(callback, "callback");
-        lost.thenRun(() -> Futures.dispatch(manager.executor, callback));
+        lost.thenRun(() -> Futures.dispatch(manager.lossCallbacks, callback));
     }
 
     @Override
@@ -212,7 +234,7 @@ final class LockHold implements Leadership, LockManager.Contender {
         releaseStarted = true;
         LockQueue queue = manager.queue(keys);
         Map.Entry<Bytes, VersionedValue> next =
-                queue != null && queue.isSynced() ? queue.firstWaiter(formerWaiterKey) : null;
+                queue != null && queue.showsFront() ? queue.firstWaiter(formerWaiterKey) : null;
         stopWatching();
         if (lost.isDone() || !lease.isValid()) {
             releaseEnded(false);

@@ -1,9 +1,12 @@
 package io.flaredb.client.coordination;
 
 import io.flaredb.client.AsyncCasKv;
+import io.flaredb.client.concurrent.CallbackPool;
+import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.lease.AsyncLeases;
 import io.flaredb.client.watch.AsyncWatches;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -11,6 +14,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -20,6 +24,8 @@ import org.jspecify.annotations.Nullable;
  */
 final class LockManager {
     private static final long CLOSE_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final int LOSS_THREADS = 32;
+    private static final int COMPLETION_THREADS = 8;
 
     /** A request for a lock, or a lock that is held. */
     interface Contender extends LockQueue.Subscriber {
@@ -30,8 +36,15 @@ final class LockManager {
     final CoordinationLoop loop;
     final LeasePool leases;
 
-    /** Runs the application's callbacks. */
+    final LockConfirmer confirmer;
+
+    /** Separate from the pool for leases, so that their callbacks cannot delay those of locks. */
+    final CallbackPool lossCallbacks;
+
+    /** Completes the application's futures, never on the calling thread. */
     final Executor executor;
+
+    private final CallbackPool completions;
 
     private final AsyncWatches watches;
     private final Timer timer;
@@ -50,7 +63,16 @@ final class LockManager {
         this.leases = new LeasePool(leases, loop);
         this.watches = watches;
         this.timer = timer;
-        this.executor = executor;
+        this.confirmer = new LockConfirmer(timer);
+        this.lossCallbacks =
+                new CallbackPool("flaredb-lock-lost", LOSS_THREADS, Duration.ZERO, timer);
+        this.completions =
+                new CallbackPool("flaredb-lock-result", COMPLETION_THREADS, Duration.ZERO, timer);
+        // Another kind of executor may block, or run the holder's work on the loop.
+        this.executor =
+                executor instanceof ForkJoinPool
+                        ? executor
+                        : task -> completions.execute(() -> Futures.dispatch(executor, task));
     }
 
     /** Registers a contender. Returns false if the client is closed. */
@@ -58,13 +80,8 @@ final class LockManager {
         return !closed && contenders.add(contender);
     }
 
-    /** Unregisters a contender and ends its subscription. */
-    void remove(Contender contender, LockKeys keys) {
+    void remove(Contender contender) {
         contenders.remove(contender);
-        LockQueue queue = queues.get(keys);
-        if (queue != null) {
-            queue.unsubscribe(contender);
-        }
     }
 
     /** Returns the view of a lock if the client is watching the lock. */
@@ -72,14 +89,10 @@ final class LockManager {
         return queues.get(keys);
     }
 
-    /** Subscribes to the view of a lock, and starts its watch if necessary. */
-    LockQueue subscribe(LockKeys keys, Contender contender) {
-        LockQueue queue =
-                queues.computeIfAbsent(
-                        keys,
-                        absent -> new LockQueue(keys, watches, loop, () -> queues.remove(keys)));
-        queue.subscribe(contender);
-        return queue;
+    /** Returns the view of a lock, to which the caller must add a contender. */
+    LockQueue openQueue(LockKeys keys) {
+        return queues.computeIfAbsent(
+                keys, absent -> new LockQueue(keys, cas, watches, loop, () -> queues.remove(keys)));
     }
 
     /**
@@ -97,5 +110,8 @@ final class LockManager {
         Runnable cancelTimeout = timer.after(CLOSE_NANOS, () -> revoked.complete(null));
         revoked.join();
         cancelTimeout.run();
+        confirmer.close();
+        lossCallbacks.close();
+        completions.close();
     }
 }

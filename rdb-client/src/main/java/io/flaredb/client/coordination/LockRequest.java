@@ -12,6 +12,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.coordination.CoordinationLoop.Delay;
 import io.flaredb.client.coordination.LeasePool.PooledLease;
+import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.retry.Backoff;
 import java.time.Duration;
 import java.util.List;
@@ -152,7 +153,7 @@ final class LockRequest implements LockManager.Contender {
                 borrowed -> {
                     inFlight = false;
                     lease = borrowed;
-                    borrowed.onLost(this::advance);
+                    borrowed.onLost(() -> manager.loop.execute(this::advance));
                     if (result.isDone()) {
                         discardLease();
                     }
@@ -163,7 +164,7 @@ final class LockRequest implements LockManager.Contender {
 
     private void join() {
         LockQueue queue = manager.queue(keys);
-        LockKeys.Waiter last = queue != null && queue.isSynced() ? queue.lastWaiter() : null;
+        LockKeys.Waiter last = queue != null && queue.showsFront() ? queue.lastWaiter() : null;
         if (last != null && timeoutNanos >= MIN_NANOS_TO_TRUST_VIEW) {
             enqueueAfter(last.ticket());
             return;
@@ -201,8 +202,7 @@ final class LockRequest implements LockManager.Contender {
         if (cancelled || timedOut) {
             return;
         }
-        manager.subscribe(keys, this);
-        Bytes key = keys.waiterKey(ticket + 1, lease().id());
+        Bytes key = manager.openQueue(keys).addWaiter(this, ticket, lease().id());
         // The events for the key can arrive before the response.
         waiterKey = key;
         waiterValue = newValue();
@@ -212,13 +212,13 @@ final class LockRequest implements LockManager.Contender {
     }
 
     private void awaitLock(Bytes key) {
-        LockQueue queue = manager.subscribe(keys, this);
+        LockQueue queue = Objects.requireNonNull(manager.queue(keys));
         VersionedValue holder = queue.holder();
         if (holder != null && published == null && holder.value().equals(waiterValue)) {
             acquired(holder.version());
         } else if (mustVerify) {
             verify(key);
-        } else if (holder == null && queue.isSynced() && !viewIsStale) {
+        } else if (holder == null && queue.showsFront() && !viewIsStale) {
             Map.Entry<Bytes, VersionedValue> first = queue.firstWaiter(null);
             if (first != null && first.getKey().equals(key)) {
                 takeFreeLock(key, first.getValue().version());
@@ -259,7 +259,7 @@ final class LockRequest implements LockManager.Contender {
                     if (holder.flatMap(VersionedValue::lease).equals(Optional.of(lease().id()))) {
                         acquired(holder.orElseThrow().version());
                     } else {
-                        waiterKey = null;
+                        unsubscribe();
                     }
                 });
     }
@@ -270,7 +270,7 @@ final class LockRequest implements LockManager.Contender {
                     manager.cas.delete(waiterKey, waiterVersion),
                     outcome -> {
                         if (outcome instanceof CasResult.Swapped) {
-                            waiterKey = null;
+                            unsubscribe();
                         } else {
                             checkForHandoff();
                         }
@@ -352,6 +352,14 @@ final class LockRequest implements LockManager.Contender {
         advance();
     }
 
+    /** Reports the lease to which a read has found the holder's key attached. */
+    void onHolderRead(LeaseId holder) {
+        if (lease != null && lease.id().equals(holder)) {
+            mustVerify = true;
+            advance();
+        }
+    }
+
     @Override
     public void onFailure(Throwable error) {
         fail(error);
@@ -371,7 +379,16 @@ final class LockRequest implements LockManager.Contender {
     private void finish() {
         timeout.cancel();
         retry.cancel();
-        manager.remove(this, keys);
+        unsubscribe();
+        manager.remove(this);
+    }
+
+    private void unsubscribe() {
+        LockQueue queue = manager.queue(keys);
+        if (queue != null && waiterKey != null) {
+            queue.removeWaiter(waiterKey);
+        }
+        waiterKey = null;
     }
 
     private void discardLease() {
@@ -379,7 +396,7 @@ final class LockRequest implements LockManager.Contender {
             manager.leases.discard(lease);
         }
         lease = null;
-        waiterKey = null;
+        unsubscribe();
     }
 
     /**

@@ -30,29 +30,30 @@ public final class RecipeClient implements Recipes {
     private final AsyncRecipes async;
 
     /**
-     * Creates the client. The three interfaces must not block, and must complete their futures on
-     * the thread that has the result, so that a busy executor cannot delay a lock.
+     * Creates the client. The interfaces must not block, and must complete their futures on the
+     * thread that has the result, so that a busy executor cannot delay a lock.
+     *
+     * @param watches serves caches and observers
+     * @param lockWatches serves locks and registrations, whose listeners never block
      */
     public RecipeClient(
             AsyncCasKv cas,
             AsyncLeases leases,
             AsyncWatches watches,
+            AsyncWatches lockWatches,
             Timer timer,
             FlareDbOptions options) {
-        this.locks = new LockManager(cas, leases, watches, timer, options.executor());
+
+        this.locks = new LockManager(cas, leases, lockWatches, timer, options.executor());
         var registrations =
-                new KeyRegistration.Client(cas, leases, watches, timer, options.executor());
+                new KeyRegistration.Client(cas, leases, lockWatches, timer, locks.executor);
+
         this.direct =
                 new AsyncRecipeClient(
                         locks, registrations, watches, timer, options.timeout(), Runnable::run);
         this.async =
                 new AsyncRecipeClient(
-                        locks,
-                        registrations,
-                        watches,
-                        timer,
-                        options.timeout(),
-                        options.executor());
+                        locks, registrations, watches, timer, options.timeout(), locks.executor);
     }
 
     @Override

@@ -13,8 +13,8 @@ import io.flaredb.client.recipe.PrefixCache;
 import io.flaredb.client.watch.AsyncWatches;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
-import io.flaredb.client.watch.WatchListener;
 import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.client.watcher.InternalListener;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -30,7 +30,7 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Implements {@link PrefixCache} with one watch and a {@link RangeMirror}. Thread-safe. */
-final class WatchedCache implements PrefixCache, WatchListener {
+final class WatchedCache implements PrefixCache, InternalListener {
     private static final System.Logger LOG = System.getLogger(WatchedCache.class.getName());
 
     private final Bytes prefix;
@@ -86,6 +86,12 @@ final class WatchedCache implements PrefixCache, WatchListener {
                             }
                         });
         loaded.whenComplete((cache, error) -> cancel.run());
+    }
+
+    /** The application can add listeners only to a loaded cache. */
+    @Override
+    public boolean mayBlock() {
+        return loaded.isDone();
     }
 
     @Override

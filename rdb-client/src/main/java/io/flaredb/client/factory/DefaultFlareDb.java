@@ -13,6 +13,7 @@ import io.flaredb.client.blocking.BlockingLeaseClient;
 import io.flaredb.client.blocking.BlockingRawClient;
 import io.flaredb.client.blocking.BlockingTsoClient;
 import io.flaredb.client.blocking.BlockingWatchClient;
+import io.flaredb.client.concurrent.CallbackPool;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.coordination.RecipeClient;
 import io.flaredb.client.keepalive.LeaseRenewer;
@@ -36,13 +37,29 @@ import io.flaredb.client.transport.ClientIdentity;
 import io.flaredb.client.tso.Tso;
 import io.flaredb.client.watch.Watches;
 import io.flaredb.client.watcher.WatchManager;
+import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 
 /** Implements {@link FlareDb} on top of a remote or embedded {@link Backend}. Thread-safe. */
 public final class DefaultFlareDb implements FlareDb {
+    private static final int LEASE_LOSS_THREADS = 32;
+    private static final int MAX_LOCK_OPERATIONS = 1 << 20;
+
     private final Backend backend;
     private final Timer timer;
+
+    /**
+     * Serves leases and locks. The other timer can run the application's code, such as a token
+     * supplier.
+     */
+    private final Timer leaseTimer;
+
+    /** Has separate permits, so that an application at its in-flight limit keeps its locks. */
+    private final OperationRunner.Lifecycle lockLifecycle;
+
+    private final CallbackPool leaseLossCallbacks;
+    private final WatchManager lockWatchManager;
     private final RetryLoop retry;
     private final OperationRunner.Lifecycle lifecycle;
     private final RawKv raw;
@@ -123,11 +140,16 @@ public final class DefaultFlareDb implements FlareDb {
                 new BlockingWatchClient(
                         new AsyncWatchClient(watchManager, direct),
                         new AsyncWatchClient(watchManager, dispatching));
+        this.leaseTimer = new Timer("flaredb-lease-timer");
+        this.leaseLossCallbacks =
+                new CallbackPool(
+                        "flaredb-lease-lost", LEASE_LOSS_THREADS, Duration.ZERO, leaseTimer);
         this.renewer =
                 new LeaseRenewer(
                         new KeepAliveSender(kv, options),
-                        timer::after,
+                        leaseTimer::after,
                         System::nanoTime,
+                        leaseLossCallbacks,
                         executor,
                         options.metrics());
         this.leases =
@@ -135,12 +157,17 @@ public final class DefaultFlareDb implements FlareDb {
                         new AsyncLeaseClient(kv, direct, renewer),
                         new AsyncLeaseClient(kv, dispatching, renewer),
                         executor);
+        this.lockLifecycle =
+                new OperationRunner.Lifecycle(options.withMaxInFlight(MAX_LOCK_OPERATIONS));
+        this.lockWatchManager = WatchManager.forLocks(backend, leaseTimer, options.metrics());
+        OperationRunner forLocks = OperationRunner.direct(options, lockLifecycle);
         this.recipes =
                 new RecipeClient(
-                        new AsyncCasClient(kv, kv, direct, retry, updates, executor),
-                        new AsyncLeaseClient(kv, direct, renewer),
+                        new AsyncCasClient(kv, kv, forLocks, retry, updates, executor),
+                        new AsyncLeaseClient(kv, forLocks, renewer),
                         new AsyncWatchClient(watchManager, direct),
-                        timer,
+                        new AsyncWatchClient(lockWatchManager, forLocks),
+                        leaseTimer,
                         options);
         this.tso =
                 new BlockingTsoClient(
@@ -200,10 +227,14 @@ public final class DefaultFlareDb implements FlareDb {
     public void close() {
         recipes.close();
         lifecycle.close();
+        lockLifecycle.close();
+        lockWatchManager.close();
         watchManager.close();
         renewer.close();
+        leaseLossCallbacks.close();
         retry.close();
         backend.close();
+        leaseTimer.close();
         timer.close();
     }
 }

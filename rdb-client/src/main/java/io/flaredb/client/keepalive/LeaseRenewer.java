@@ -62,6 +62,7 @@ public final class LeaseRenewer implements AutoCloseable {
     private final Scheduler scheduler;
     private final LongSupplier clock;
     private final Executor callbackExecutor;
+    private final Executor completionExecutor;
     private final ClientMetrics metrics;
     private final long originNanos;
 
@@ -96,17 +97,21 @@ public final class LeaseRenewer implements AutoCloseable {
      *
      * @param scheduler must remain open until this renewer is closed
      * @param clock a monotonic clock in nanoseconds
+     * @param callbackExecutor runs the application's loss callbacks
+     * @param completionExecutor completes {@link Lease#closeAsync}
      */
     public LeaseRenewer(
             LeaseTransport transport,
             Scheduler scheduler,
             LongSupplier clock,
             Executor callbackExecutor,
+            Executor completionExecutor,
             ClientMetrics metrics) {
         this.transport = transport;
         this.scheduler = scheduler;
         this.clock = clock;
         this.callbackExecutor = callbackExecutor;
+        this.completionExecutor = completionExecutor;
         this.metrics = metrics;
         this.originNanos = clock.getAsLong();
     }
@@ -220,8 +225,10 @@ public final class LeaseRenewer implements AutoCloseable {
 
     @GuardedBy("lock")
     private void lose(ManagedLease lease, State reason, List<Runnable> callbacks) {
-        callbacks.add(metrics::leaseLost);
         callbacks.addAll(lease.lossCallbacks);
+        if (metrics != ClientMetrics.NONE) {
+            callbacks.add(metrics::leaseLost);
+        }
         remove(lease, reason);
     }
 
@@ -238,12 +245,20 @@ public final class LeaseRenewer implements AutoCloseable {
     }
 
     private void dispatch(List<Runnable> callbacks) {
+        // Locks first, because queueing thousands of the application's callbacks takes time.
         for (Runnable callback : callbacks) {
-            Futures.dispatch(callbackExecutor, () -> runCallback(callback));
+            if (callback instanceof NonBlockingCallback) {
+                runCallback(callback);
+            }
+        }
+        for (Runnable callback : callbacks) {
+            if (!(callback instanceof NonBlockingCallback)) {
+                Futures.dispatch(callbackExecutor, () -> runCallback(callback));
+            }
         }
     }
 
-    /** With a direct executor, an exception would otherwise skip the other callbacks. */
+    /** An exception would otherwise skip the other callbacks. */
     private static void runCallback(Runnable callback) {
         try {
             callback.run();
@@ -373,10 +388,7 @@ public final class LeaseRenewer implements AutoCloseable {
 
         @Override
         public CompletableFuture<Void> closeAsync() {
-            CompletableFuture<Void> result = new CompletableFuture<>();
-            stop(true)
-                    .thenRun(() -> Futures.dispatch(callbackExecutor, () -> result.complete(null)));
-            return result;
+            return Futures.completeOn(completionExecutor, stop(true));
         }
 
         @Override

@@ -26,10 +26,13 @@ public interface Lease extends AutoCloseable {
     Duration remaining();
 
     /**
-     * Registers a callback that runs once, on the executor of the client's options, when the lease
-     * is lost. A lease is lost when the cluster reports that it has ended, when no renewal succeeds
-     * in time, or when the client is closed. The callback also runs if the lease is already lost.
-     * It does not run after {@link #close} or {@link #abandon} of a valid lease.
+     * Registers a callback that runs once, on a thread of the client, when the lease is lost. A
+     * lease is lost when the cluster reports that it has ended, when no renewal succeeds in time,
+     * or when the client is closed. The callback also runs if the lease is already lost. It does
+     * not run after {@link #close} or {@link #abandon} of a valid lease.
+     *
+     * <p>The callback may block. Callbacks run concurrently, on up to 32 platform threads per
+     * client. Further ones run on virtual threads, or wait before Java 21.
      */
     void onLost(Runnable callback);
 

@@ -2,7 +2,6 @@ package io.flaredb.client.recipe;
 
 import io.flaredb.client.CasKv;
 import io.flaredb.client.CasOperation;
-import io.flaredb.client.FlareDbOptions;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 
@@ -33,16 +32,20 @@ public interface HeldLock extends AutoCloseable {
     boolean isHeld();
 
     /**
-     * Returns how long the lock lasts at least if no further renewal succeeds, or zero if it is not
-     * held. This is normally above half of the TTL. Use it to stop work before the lock is lost.
+     * Returns how long the lock lasts at least if no further renewal or confirmation succeeds, or
+     * zero if it is not held. This is normally above half of the TTL. Use it to stop work before
+     * the lock is lost.
      */
     Duration remaining();
 
     /**
      * Registers a callback that runs once if the lock is lost before it is released: its lease has
-     * ended or could not be renewed in time, another client has deleted or overwritten its key, or
-     * the client was closed. The callback runs on the executor of {@link FlareDbOptions}, also if
-     * the lock is already lost.
+     * ended or could not be renewed in time, another client has deleted or overwritten its key, the
+     * key could not be read for a TTL, or the client was closed. The callback also runs if the lock
+     * is already lost.
+     *
+     * <p>The callback may block. Callbacks run concurrently, on up to 32 platform threads that the
+     * client reserves for lost locks. Further ones run on virtual threads, or wait before Java 21.
      */
     void onLost(Runnable callback);
 

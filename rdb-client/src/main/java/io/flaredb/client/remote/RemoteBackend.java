@@ -46,10 +46,16 @@ public final class RemoteBackend implements Backend {
      */
     private final ChannelPool pdChannels;
 
+    /**
+     * The application's watches have their own connections and threads, so they delay no request.
+     */
+    private final ChannelPool watchChannels;
+
     private final RetryLoop retry;
     private final PlacementClient placement;
     private final RemoteKvSender kv;
     private final WatchTransport watches;
+    private final WatchTransport lockWatches;
     private final RegionAdmin admin;
     private final StoreAdmin storeAdmin;
     private final RecoveryClient recovery;
@@ -80,7 +86,15 @@ public final class RemoteBackend implements Backend {
                         new IdempotentWriter(locator, stores, regions, retry),
                         new ExpiryGate(placement, regions),
                         null);
-        this.watches = new RemoteWatchTransport(channels, locator, stores, retry, timer);
+        this.watchChannels = new ChannelPool(identity);
+        this.watches =
+                new RemoteWatchTransport(
+                        watchChannels,
+                        locator,
+                        new StoreRpcClient(watchChannels, locator, health, timer),
+                        retry,
+                        timer);
+        this.lockWatches = new RemoteWatchTransport(channels, locator, stores, retry, timer);
         this.admin = new RegionAdmin(locator, regions, stores, retry);
         this.recovery = new RecoveryClient(placement, retry);
         this.storeAdmin = new StoreAdmin(placement, channels, retry);
@@ -117,6 +131,11 @@ public final class RemoteBackend implements Backend {
     @Override
     public WatchTransport watches() {
         return watches;
+    }
+
+    @Override
+    public WatchTransport lockWatches() {
+        return lockWatches;
     }
 
     @Override
@@ -225,6 +244,7 @@ public final class RemoteBackend implements Backend {
     public void close() {
         retry.close(); // first, so that calls that fail during shutdown are not retried
         timestamps.close();
+        watchChannels.close();
         pdChannels.close();
         channels.close();
     }

@@ -35,6 +35,8 @@ final class RemoteWatchTransport implements WatchTransport {
      */
     private static final int BACKOFF_DIVISOR = 32;
 
+    private static final int MAX_OPENING_PER_REGION = 256;
+
     private static final StoreMethod<WatchRegionRequest, WatchRegionResponse> WATCH_REGION =
             new StoreMethod<>(
                     FlareWatchGrpc.getWatchRegionMethod(),
@@ -46,6 +48,7 @@ final class RemoteWatchTransport implements WatchTransport {
     private final StoreRpcClient stores;
     private final RetryLoop retry;
     private final Timer timer;
+    private final WatchOpenLimiter limiter;
 
     RemoteWatchTransport(
             ChannelPool channels,
@@ -58,10 +61,21 @@ final class RemoteWatchTransport implements WatchTransport {
         this.stores = stores;
         this.retry = retry;
         this.timer = timer;
+        this.limiter = new WatchOpenLimiter(MAX_OPENING_PER_REGION, timer);
     }
 
     @Override
     public CompletableFuture<RegionStream> open(
+            Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
+        return retry.run(deadline, () -> locator.find(key, deadline))
+                .thenCompose(route ->
+                        limiter.open(
+                                route.regionId(),
+                                deadline,
+                                () -> openWithRetries(key, request, deadline)));
+    }
+
+    private CompletableFuture<RegionStream> openWithRetries(
             Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
         RetryState state = new RetryState(deadline);
         return retry.run(

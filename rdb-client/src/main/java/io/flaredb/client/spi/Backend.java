@@ -27,6 +27,11 @@ public interface Backend extends AutoCloseable {
 
     WatchTransport watches();
 
+    /** Returns a transport whose streams do not wait behind those of {@link #watches}. */
+    default WatchTransport lockWatches() {
+        return watches();
+    }
+
     SchedulingBackend scheduling();
 
     AuthBackend auth();

@@ -111,6 +111,12 @@ public final class ErrorClassifier {
         };
     }
 
+    /** Returns whether a server rejected a request in its present state, for example at a limit. */
+    public static boolean isRejectedByServer(Throwable error) {
+        return error.getCause() instanceof CallFailedException failed
+                && failed.status().getCode() == Status.Code.FAILED_PRECONDITION;
+    }
+
     /** Returns whether a server denied a request. The request then had no effect. */
     public static boolean isDenial(Status status) {
         return status.getCode() == Status.Code.PERMISSION_DENIED

@@ -6,7 +6,8 @@ import io.flaredb.client.FlareDbException;
  * Receives the events of a watch.
  *
  * <p>The callbacks of one watch run one at a time, on threads of the client. They may block and may
- * call the client. A slow listener delays only its own watch, and receives {@link
+ * call the client. All watches share 64 platform threads. If all of these are blocked, the client
+ * adds virtual threads; before Java 21, the other watches wait. A slow listener receives {@link
  * WatchEvent.Resync} if it falls behind the history that the stores retain.
  */
 @FunctionalInterface
@@ -15,9 +16,9 @@ public interface WatchListener {
     void onEvent(WatchEvent event);
 
     /**
-     * Reports that an established watch has ended: read permission was revoked, a store rejected
-     * the watch, the client was closed, or a callback threw. No callback follows. {@link
-     * Watch#close} does not cause this call. The default implementation logs a warning.
+     * Reports that an established watch has ended: read permission was revoked, a store kept
+     * failing, the client was closed, or a callback threw. No callback follows. {@link Watch#close}
+     * does not cause this call. The default implementation logs a warning.
      */
     default void onError(Throwable error) {
         System.getLogger(WatchListener.class.getName())

@@ -15,6 +15,7 @@ import io.flaredb.client.retry.RetryableException;
 import io.flaredb.client.spi.RegionRef;
 import io.flaredb.client.spi.WatchTransport;
 import io.flaredb.client.spi.WatchTransport.RegionStream;
+import io.flaredb.client.transport.ErrorClassifier;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
@@ -51,8 +52,8 @@ public final class RangeWatcher implements Watch {
     private static final Duration RECONNECT_ROUND = Duration.ofSeconds(30);
 
     /**
-     * How long an established watch retries after a rejection. A store that has reached its limit
-     * may still be counting the streams of a lost connection.
+     * How long an established watch retries after a failure other than an outage or a store's limit
+     * on watches.
      */
     private static final Duration REJECTION_TIMEOUT = Duration.ofMinutes(1);
 
@@ -315,7 +316,8 @@ public final class RangeWatcher implements Watch {
                     || known instanceof InvalidRequestException) {
                 return null;
             }
-            if (known instanceof UnavailableException) {
+            if (known instanceof UnavailableException
+                    || ErrorClassifier.isRejectedByServer(known)) {
                 return known;
             }
             if (rejectionDeadline == null) {
@@ -372,18 +374,30 @@ public final class RangeWatcher implements Watch {
     /** Continues the delivery after {@link WatchConsumer#isReady} has become true. */
     public void resume() {
         if (wakeups.getAndIncrement() == 0) {
-            manager.execute(this::run);
+            schedule();
         }
     }
 
-    private void run() {
+    private void schedule() {
+        boolean mayBlock = mayBlock();
+        manager.execute(() -> run(mayBlock), mayBlock);
+    }
+
+    /** Establishing a watch needs no listener thread, so a listener can wait for a new watch. */
+    private boolean mayBlock() {
+        return isEstablished() && manager.mayBlock(listener);
+    }
+
+    private void run(boolean onListenerThread) {
         long steps = 0;
         for (int seen = wakeups.get(); seen != 0; seen = wakeups.addAndGet(-seen)) {
             try {
                 boolean advanced = true;
                 while (advanced && !ended.get()) {
-                    if (++steps > STEPS_BEFORE_YIELD && manager.hasWaitingWatchers()) {
-                        manager.execute(this::run); // wakeups stays positive
+                    if ((!onListenerThread && mayBlock())
+                            || (++steps > STEPS_BEFORE_YIELD
+                                    && manager.hasWaitingWatchers(onListenerThread))) {
+                        schedule(); // wakeups stays positive
                         return;
                     }
                     advanced = step();
@@ -392,6 +406,10 @@ public final class RangeWatcher implements Watch {
                 fail(e);
             }
             if (ended.get()) {
+                if (!onListenerThread && mayBlock()) {
+                    schedule();
+                    return;
+                }
                 undelivered.clear();
                 tasks.clear();
                 reportFailure();

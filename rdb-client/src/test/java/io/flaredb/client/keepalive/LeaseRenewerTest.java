@@ -70,6 +70,7 @@ class LeaseRenewerTest {
                     },
                     () -> nanos,
                     Runnable::run,
+                    Runnable::run,
                     ClientMetrics.NONE);
 
     @Test
