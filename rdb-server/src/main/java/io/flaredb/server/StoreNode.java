@@ -17,6 +17,7 @@ import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.admission.ReadPool;
 import io.flaredb.server.admission.WriteAdmission;
+import io.flaredb.server.admission.WriteThrottle;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.compaction.StoreCompactor;
 import io.flaredb.server.expiry.ExpiryScheduler;
@@ -75,6 +76,7 @@ public final class StoreNode implements AutoCloseable {
     private final StoreOptions options;
     private final Consumer<Throwable> onFatal;
     private final ReadPool readPool;
+    private final WriteThrottle writeThrottle;
     private final WriteAdmission writeAdmission;
     private final RegionRouter router;
     private final LeaseLookup leaseLookup;
@@ -122,7 +124,8 @@ public final class StoreNode implements AutoCloseable {
                     options.environment().meterRegistry(), "store", policy::revision);
         }
         this.readPool = new ReadPool(options.readLimits());
-        this.writeAdmission = new WriteAdmission(engine);
+        this.writeThrottle = new WriteThrottle(options.environment().newMetricGroup());
+        this.writeAdmission = new WriteAdmission(engine, writeThrottle);
         this.router = new RegionRouter(() -> identity().clusterId(), this::peersIfJoined);
         this.historyRetention =
                 new HistoryRetention(
@@ -518,6 +521,7 @@ public final class StoreNode implements AutoCloseable {
             current.heartbeats().close();
             drain();
         }
+        writeThrottle.close();
         leases.close();
         readPool.drain(STOP_GRACE);
         if (current != null) {

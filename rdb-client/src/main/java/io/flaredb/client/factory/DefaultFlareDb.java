@@ -108,6 +108,7 @@ public final class DefaultFlareDb implements FlareDb {
         Executor executor = options.executor();
         PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer);
         KvSender kv = backend.kv();
+        KvSender coordinationKv = backend.coordinationKv();
         KvSender staleKv = kv.stale();
         RawKv staleRaw =
                 new BlockingRawClient(
@@ -146,7 +147,7 @@ public final class DefaultFlareDb implements FlareDb {
                         "flaredb-lease-lost", LEASE_LOSS_THREADS, Duration.ZERO, leaseTimer);
         this.renewer =
                 new LeaseRenewer(
-                        new KeepAliveSender(kv, options),
+                        new KeepAliveSender(coordinationKv, options),
                         leaseTimer::after,
                         System::nanoTime,
                         leaseLossCallbacks,
@@ -154,8 +155,8 @@ public final class DefaultFlareDb implements FlareDb {
                         options.metrics());
         this.leases =
                 new BlockingLeaseClient(
-                        new AsyncLeaseClient(kv, direct, renewer),
-                        new AsyncLeaseClient(kv, dispatching, renewer),
+                        new AsyncLeaseClient(coordinationKv, direct, renewer),
+                        new AsyncLeaseClient(coordinationKv, dispatching, renewer),
                         executor);
         this.lockLifecycle =
                 new OperationRunner.Lifecycle(options.withMaxInFlight(MAX_LOCK_OPERATIONS));
@@ -163,8 +164,9 @@ public final class DefaultFlareDb implements FlareDb {
         OperationRunner forLocks = OperationRunner.direct(options, lockLifecycle);
         this.recipes =
                 new RecipeClient(
-                        new AsyncCasClient(kv, kv, forLocks, retry, updates, executor),
-                        new AsyncLeaseClient(kv, forLocks, renewer),
+                        new AsyncCasClient(
+                                coordinationKv, coordinationKv, forLocks, retry, updates, executor),
+                        new AsyncLeaseClient(coordinationKv, forLocks, renewer),
                         new AsyncWatchClient(watchManager, direct),
                         new AsyncWatchClient(lockWatchManager, forLocks),
                         leaseTimer,

@@ -37,17 +37,32 @@ final class IdempotentWriter {
      * The sessions of each region. A region stores the results of consecutive sequence numbers in
      * one record, so separate sessions without gaps need the least storage.
      */
-    private final Map<Long, SessionPool> sessionsByRegion = new ConcurrentHashMap<>();
+    private final Map<Long, SessionPool> sessionsByRegion;
 
     IdempotentWriter(
             RegionLocator locator,
             StoreRpcClient stores,
             RegionRequestSender leaderSender,
             RetryLoop retry) {
+        this(locator, stores, leaderSender, retry, new ConcurrentHashMap<>());
+    }
+
+    private IdempotentWriter(
+            RegionLocator locator,
+            StoreRpcClient stores,
+            RegionRequestSender leaderSender,
+            RetryLoop retry,
+            Map<Long, SessionPool> sessionsByRegion) {
+        this.sessionsByRegion = sessionsByRegion;
         this.locator = locator;
         this.stores = stores;
         this.leaderSender = leaderSender;
         this.retry = retry;
+    }
+
+    /** Returns a writer with the same sessions that uses other connections. */
+    IdempotentWriter through(StoreRpcClient otherStores, RegionRequestSender otherSender) {
+        return new IdempotentWriter(locator, otherStores, otherSender, retry, sessionsByRegion);
     }
 
     /** Returns a writer that shares no session with this one. */

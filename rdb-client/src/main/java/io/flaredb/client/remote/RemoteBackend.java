@@ -51,9 +51,13 @@ public final class RemoteBackend implements Backend {
      */
     private final ChannelPool watchChannels;
 
+    /** Keeps leases and locks out of the queues and socket buffers that bulk transfers fill. */
+    private final ChannelPool coordinationChannels;
+
     private final RetryLoop retry;
     private final PlacementClient placement;
     private final RemoteKvSender kv;
+    private final RemoteKvSender coordinationKv;
     private final WatchTransport watches;
     private final WatchTransport lockWatches;
     private final RegionAdmin admin;
@@ -74,6 +78,7 @@ public final class RemoteBackend implements Backend {
         List<HostAndPort> addresses = Addresses.parseList(endpoints);
         this.channels = new ChannelPool(identity);
         this.pdChannels = new ChannelPool(channels);
+        this.coordinationChannels = new ChannelPool(channels);
         this.retry = new RetryLoop(timer, metrics);
         this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
         StoreHealth health = new StoreHealth();
@@ -94,7 +99,19 @@ public final class RemoteBackend implements Backend {
                         new StoreRpcClient(watchChannels, locator, health, timer),
                         retry,
                         timer);
-        this.lockWatches = new RemoteWatchTransport(channels, locator, stores, retry, timer);
+        StoreRpcClient coordinationStores =
+                new StoreRpcClient(coordinationChannels, locator, health, timer);
+        RegionRequestSender coordinationRegions =
+                new RegionRequestSender(locator, coordinationStores, retry);
+        this.coordinationKv =
+                new RemoteKvSender(
+                        coordinationRegions,
+                        kv.writer().through(coordinationStores, coordinationRegions),
+                        kv.expiryGate(),
+                        null);
+        this.lockWatches =
+                new RemoteWatchTransport(
+                        coordinationChannels, locator, coordinationStores, retry, timer);
         this.admin = new RegionAdmin(locator, regions, stores, retry);
         this.recovery = new RecoveryClient(placement, retry);
         this.storeAdmin = new StoreAdmin(placement, channels, retry);
@@ -105,6 +122,11 @@ public final class RemoteBackend implements Backend {
     @Override
     public KvSender kv() {
         return kv;
+    }
+
+    @Override
+    public KvSender coordinationKv() {
+        return coordinationKv;
     }
 
     /**
@@ -246,6 +268,7 @@ public final class RemoteBackend implements Backend {
         timestamps.close();
         watchChannels.close();
         pdChannels.close();
+        coordinationChannels.close();
         channels.close();
     }
 }

@@ -16,10 +16,11 @@ import io.flaredb.client.session.SessionExpiredException;
 import io.flaredb.client.spi.RegionRef;
 import io.flaredb.client.transport.CallFailedException;
 import io.flaredb.client.transport.ChannelPool;
+import io.flaredb.client.transport.CongestionWindow;
 import io.flaredb.client.transport.ErrorClassifier;
-import io.flaredb.client.transport.LargeRequestLimiter;
 import io.flaredb.client.transport.UnaryCall;
 import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.RegionError;
 import io.grpc.Status;
 import java.util.Objects;
@@ -45,6 +46,9 @@ final class StoreRpcClient {
      * continuously.
      */
     private static final long PUSHBACK_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
+
+    /** The backoff of a request that had too little time left for the current latency. */
+    private static final long LATE_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
     private final ChannelPool channels;
     private final RegionLocator locator;
@@ -76,16 +80,19 @@ final class StoreRpcClient {
         }
         int bytes = ((MessageLite) request).getSerializedSize();
         long inFlightBytes = // large requests share the bandwidth
-                bytes < LargeRequestLimiter.LARGE_BYTES
+                bytes < CongestionWindow.LARGE_BYTES
                         ? 0
-                        : channels.largeRequests(route.address()).inFlightBytes();
+                        : channels.window(route.address(), bytes).inFlightBytes();
         long attemptTimeoutNanos =
                 Math.min(remainingNanos, state.attemptTimeoutNanos(bytes + inFlightBytes));
         Attempt<Q, R> attempt =
                 new Attempt<>(route, method, request, state, remainingNanos, attemptTimeoutNanos);
         return Futures.started(attempt::start)
                 .handle((response, error) ->
-                        decoder.apply(route, attempt.onComplete(response, error)));
+                        decoder.apply(
+                                route,
+                                attempt.onComplete(
+                                        response, error == null ? null : Futures.unwrap(error))));
     }
 
     /** One attempt. It may remain in flight after a hedged attempt has started. */
@@ -96,8 +103,11 @@ final class StoreRpcClient {
         private final RetryState state;
         private final long remainingNanos;
         private final long attemptTimeoutNanos;
-        private final boolean canHedge; // whether time remains for another attempt
         private final AtomicBoolean finished = new AtomicBoolean(); // completed or superseded
+
+        // Set before the request is sent.
+        private boolean canHedge; // whether time remains for another attempt
+        private CongestionWindow.@Nullable Permit permit;
 
         /**
          * Creates an attempt.
@@ -119,27 +129,64 @@ final class StoreRpcClient {
             this.state = state;
             this.remainingNanos = remainingNanos;
             this.attemptTimeoutNanos = attemptTimeoutNanos;
-            this.canHedge = attemptTimeoutNanos < remainingNanos;
         }
 
         /** Sends the request. The future fails with a {@link CallFailedException}. */
         CompletableFuture<R> start() {
             int bytes = ((MessageLite) request).getSerializedSize(); // cached by protobuf
-            if (bytes >= LargeRequestLimiter.LARGE_BYTES) {
-                return channels.largeRequests(route.address())
-                        .send(bytes, attemptTimeoutNanos, timer, this::call);
+            if (bytes < CongestionWindow.MIN_REQUEST_BYTES
+                    || request instanceof LeaseKeepAliveRequest) {
+                return send(bytes, remainingNanos);
+            }
+            long maxWaitNanos =
+                    attemptTimeoutNanos / 10 * 9; // the last attempt needs time for its call
+            return channels.window(route.address(), bytes)
+                    .acquire(bytes, state.deadline(), maxWaitNanos, timer)
+                    .thenCompose(granted -> {
+                        if (granted == null) {
+                            throw notAdmitted(maxWaitNanos);
+                        }
+                        permit = granted;
+                        return Futures.started(() -> send(bytes, state.deadline().remainingNanos()))
+                                .whenComplete((response, error) ->
+                                        granted.complete(
+                                                error == null
+                                                        && method.regionError().apply(response)
+                                                                == null));
+                    });
+        }
+
+        /**
+         * Returns the failure of an attempt that its window rejected. This does not affect the
+         * store's health: the requests in flight detect a stall.
+         */
+        private RetryableException notAdmitted(long maxWaitNanos) {
+            boolean timedOut = remainingNanos - state.deadline().remainingNanos() >= maxWaitNanos;
+
+            return new RetryableException(
+                    state.recordFailure(route, "is busy with earlier large requests"),
+                    timedOut ? 0 : LATE_BACKOFF_NANOS,
+                    null);
+        }
+
+        private CompletableFuture<R> send(int bytes, long timeoutNanos) {
+            canHedge = attemptTimeoutNanos < timeoutNanos;
+            long hedgeNanos = Math.min(attemptTimeoutNanos, timeoutNanos);
+            if (bytes >= CongestionWindow.LARGE_BYTES) {
+                // A store is silent while it replicates the request, which may take long.
+                long expectedNanos = channels.window(route.address(), bytes).transferNanos(bytes);
+                return call(Math.max(hedgeNanos, Math.min(expectedNanos, timeoutNanos / 10 * 9)));
             }
             KvMethod.Batching<Q, R> batching = method.batching();
-            if (batching != null) {
-                return channels.batcher(route.address())
-                        .send(
-                                batching,
-                                request,
-                                attemptTimeoutNanos,
-                                remainingNanos,
-                                this::startHedgedAttempt);
-            }
-            return call(attemptTimeoutNanos);
+            return batching != null
+                    ? channels.batcher(route.address())
+                            .send(
+                                    batching,
+                                    request,
+                                    hedgeNanos,
+                                    timeoutNanos,
+                                    this::startHedgedAttempt)
+                    : call(hedgeNanos);
         }
 
         private CompletableFuture<R> call(long attemptTimeoutNanos) {
@@ -186,7 +233,7 @@ final class StoreRpcClient {
                 return;
             }
             boolean isLarge =
-                    ((MessageLite) request).getSerializedSize() >= LargeRequestLimiter.LARGE_BYTES;
+                    ((MessageLite) request).getSerializedSize() >= CongestionWindow.LARGE_BYTES;
             long postponedNanos =
                     attemptTimeoutNanos - channels.nanosSinceProgress(route.address(), isLarge);
             if (postponedNanos > 0 && !timer.isClosed()) {
@@ -201,6 +248,9 @@ final class StoreRpcClient {
                 state.hedge(
                         (RetryableException)
                                 failure(new CallFailedException(Status.DEADLINE_EXCEEDED, true)));
+                if (permit != null) {
+                    permit.release();
+                }
             }
         }
 
@@ -255,7 +305,8 @@ final class StoreRpcClient {
                         remainingNanos)
                 .start()
                 .handle((response, error) -> {
-                    if (error instanceof CallFailedException failed) {
+                    if (error != null
+                            && Futures.unwrap(error) instanceof CallFailedException failed) {
                         channels.retryConnecting(route.address());
                         locator.refresh(route); // the store's address may have changed
                         throw ErrorClassifier.ofRead(
@@ -277,7 +328,7 @@ final class StoreRpcClient {
     /** Propagates a local failure, such as running out of memory. */
     private static void rethrow(@Nullable Throwable error) {
         if (error != null) {
-            throw new CompletionException(error);
+            throw new CompletionException(Futures.unwrap(error));
         }
     }
 
@@ -314,13 +365,7 @@ final class StoreRpcClient {
         boolean timedOut = failed.status().getCode() == Status.Code.DEADLINE_EXCEEDED;
         boolean neverConnected =
                 failed.status().getCode() == Status.Code.CANCELLED && !failed.maybeSent();
-        if (failed.status() == LargeRequestLimiter.QUEUE_TIMEOUT) {
-            state.recordAttemptTimeout();
-            // the store is also not responding to earlier requests
-            if (!isResponsive(route, waitedNanos)) {
-                locator.switchReplica(route);
-            }
-        } else if (neverConnected
+        if (neverConnected
                 || (timedOut && canHedge && method.effect() != StoreMethod.Effect.CHANGE)) {
             boolean isResponsive = timedOut && isResponsive(route, waitedNanos);
             state.recordAttemptTimeout();

@@ -25,6 +25,14 @@ public interface Backend extends AutoCloseable {
     /** Returns the sender for all key-value requests. */
     KvSender kv();
 
+    /**
+     * Returns a sender for leases and locks, whose requests never queue behind those of {@link
+     * #kv}.
+     */
+    default KvSender coordinationKv() {
+        return kv();
+    }
+
     WatchTransport watches();
 
     /** Returns a transport whose streams do not wait behind those of {@link #watches}. */

@@ -107,9 +107,7 @@ public final class CallFailedException extends RuntimeException {
     }
 
     private boolean isBackpressure() {
-        return status == LargeRequestLimiter.QUEUE_TIMEOUT
-                || status == RequestBatcher.QUEUE_TIMEOUT
-                || status == UnaryCall.PUSHBACK;
+        return status == RequestBatcher.QUEUE_TIMEOUT || status == UnaryCall.PUSHBACK;
     }
 
     private String connectFailure() {

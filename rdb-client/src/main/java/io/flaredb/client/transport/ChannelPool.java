@@ -51,6 +51,14 @@ public final class ChannelPool implements AutoCloseable {
     /** How long a connection with a replaced identity stays open for the requests in its queues. */
     private static final Duration DRAIN_TIME = Duration.ofSeconds(5);
 
+    /** Keeps the requests on the batch stream below their default per-attempt timeout. */
+    private static final Duration MEDIUM_TARGET_DELAY = Duration.ofMillis(250);
+
+    private static final Duration LARGE_TARGET_DELAY = Duration.ofMillis(500);
+
+    /** Pipelines two requests of the maximum size. */
+    private static final long MAX_WINDOW_BYTES = 18L << 20;
+
     private static final int LOOPS = Math.min(4, Runtime.getRuntime().availableProcessors());
 
     private final EventLoopGroup loops;
@@ -64,7 +72,8 @@ public final class ChannelPool implements AutoCloseable {
     private record Connection(
             ManagedChannel channel,
             RequestBatcher batcher,
-            LargeRequestLimiter limiter,
+            CongestionWindow mediumRequests,
+            CongestionWindow largeRequests,
             ChannelActivityInterceptor activity,
             ConnectProgress progress,
             IdentityInterceptor identity) {
@@ -124,9 +133,12 @@ public final class ChannelPool implements AutoCloseable {
         return connection(address).batcher();
     }
 
-    /** Returns the limiter for large requests to a store. */
-    public LargeRequestLimiter largeRequests(HostAndPort address) {
-        return connection(address).limiter();
+    /** Returns the window for requests of this size to a store. */
+    public CongestionWindow window(HostAndPort address, int requestBytes) {
+        Connection connection = connection(address);
+        return requestBytes < CongestionWindow.LARGE_BYTES
+                ? connection.mediumRequests()
+                : connection.largeRequests();
     }
 
     private Connection connection(HostAndPort address) {
@@ -198,7 +210,8 @@ public final class ChannelPool implements AutoCloseable {
                         channel,
                         () -> activity.nanosSinceProgress(false),
                         authentication::checkDenial),
-                new LargeRequestLimiter(),
+                new CongestionWindow(MEDIUM_TARGET_DELAY, MAX_WINDOW_BYTES, System::nanoTime),
+                new CongestionWindow(LARGE_TARGET_DELAY, MAX_WINDOW_BYTES, System::nanoTime),
                 activity,
                 progress,
                 authentication);

@@ -12,7 +12,7 @@ import io.flaredb.client.scripted.ScriptedPlacementDriver;
 import io.flaredb.client.scripted.ScriptedStore;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.client.spi.KvMessageMapper;
-import io.flaredb.client.transport.LargeRequestLimiter;
+import io.flaredb.client.transport.CongestionWindow;
 import io.flaredb.proto.kv.ClusterMismatch;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RegionError;
@@ -33,7 +33,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /** The client recovers when a leader crashes, hangs or transfers its leadership. */
 class LeaderChangeTest extends ReplicatedFixture {
-    private static final Bytes LARGE = Bytes.wrap(new byte[LargeRequestLimiter.LARGE_BYTES]);
+    private static final Bytes LARGE = Bytes.wrap(new byte[CongestionWindow.LARGE_BYTES]);
 
     /**
      * Stops the leader and reconnects, so that no request is sent on a connection that only appears

@@ -4,13 +4,17 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
+import io.flaredb.client.UnavailableException;
 import io.flaredb.client.scripted.SingleStoreFixture;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Tests that a transfer that outlasts the per-attempt timeout is hedged only if it stalls. */
+/**
+ * Tests how the client hedges, queues and isolates transfers that outlast the per-attempt timeout.
+ */
 class SlowClientLinkTest extends SingleStoreFixture {
     private static final int MIB = 1 << 20;
 
@@ -57,6 +61,28 @@ class SlowClientLinkTest extends SingleStoreFixture {
             assertThat(store.calls()).isOne();
             assertThat(storeServer.connections).hasValue(connections); // a hedge would reconnect
         }
+    }
+
+    @Test
+    void writesQueuedBehindAnUnfinishedUploadFailAsNotApplied() {
+        shortTimeoutClient().raw().get(KEY);
+        store.hangFromNowOn();
+
+        var puts = Stream.generate(() -> db.raw().async().put(KEY, LARGE)).limit(8).toList();
+
+        assertThat(puts.stream().map(put -> put.handle((done, error) -> error).join()))
+                .filteredOn(UnavailableException.class::isInstance)
+                .hasSizeGreaterThanOrEqualTo(4);
+    }
+
+    @Test
+    void locksDoNotShareTheConnectionOfBulkTransfers() {
+        db.raw().put(KEY, LARGE);
+        int connections = storeServer.connections.get();
+
+        assertThat(db.recipes().election(KEY).leader()).isEmpty();
+
+        assertThat(storeServer.connections).hasValueGreaterThan(connections);
     }
 
     @Test

@@ -12,7 +12,7 @@ import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.client.scripted.SingleStoreFixture;
-import io.flaredb.client.transport.LargeRequestLimiter;
+import io.flaredb.client.transport.CongestionWindow;
 import io.flaredb.proto.kv.RequestId;
 import io.grpc.Status;
 import java.util.concurrent.CompletableFuture;
@@ -105,7 +105,7 @@ class WriteOutcomeTest extends SingleStoreFixture {
 
     @Test
     void retriesLargeWriteAfterPushback() {
-        Bytes large = Bytes.wrap(new byte[LargeRequestLimiter.LARGE_BYTES]);
+        Bytes large = Bytes.wrap(new byte[CongestionWindow.LARGE_BYTES]);
         store.then(new Step.Pushback(), new Step.Pushback());
 
         assertThat(db.cas().put(KEY, 0, large)).isEqualTo(new CasResult.Swapped(1));

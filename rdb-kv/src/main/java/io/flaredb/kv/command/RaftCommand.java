@@ -87,7 +87,12 @@ public sealed interface RaftCommand {
     }
 
     /** A command that results from one client request. Only these may share a log entry. */
-    sealed interface ClientCommand extends RaftCommand {}
+    sealed interface ClientCommand extends RaftCommand {
+        /** Returns whether this command renews leases. A leader prioritizes such commands. */
+        default boolean isRenewal() {
+            return this instanceof Write(Command.RenewLeases _);
+        }
+    }
 
     /** A write without a request ID. It is not deduplicated. */
     record Write(Command command) implements ClientCommand {}

@@ -1,5 +1,6 @@
 package io.flaredb.server.admission;
 
+import io.flaredb.client.transport.CongestionWindow;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;
@@ -9,13 +10,16 @@ import io.flaredb.server.region.RegionPeer;
 import io.flaredb.storage.NotWritableException;
 import io.flaredb.storage.datadir.DiskSpaceMonitor;
 import io.flaredb.storage.engine.StorageEngine;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Admits client writes to the Raft log while the store has enough disk space and memory.
- * Thread-safe.
+ * Admits client writes to the Raft log while the store has enough disk space and memory, and at the
+ * rate at which they commit. Thread-safe.
  */
 public final class WriteAdmission {
     /** Proposes a write immediately, for callers that have no other writes to batch with it. */
@@ -29,10 +33,12 @@ public final class WriteAdmission {
             Math.min(64L << 20, Runtime.getRuntime().maxMemory() / 16);
 
     private final StorageEngine engine;
-    private final RequestMemoryBudget budget = new RequestMemoryBudget(MAX_IN_FLIGHT_BYTES);
+    private final WriteThrottle throttle;
+    private final TieredMemoryBudget budget = new TieredMemoryBudget(MAX_IN_FLIGHT_BYTES);
 
-    public WriteAdmission(StorageEngine engine) {
+    public WriteAdmission(StorageEngine engine, WriteThrottle throttle) {
         this.engine = engine;
+        this.throttle = throttle;
     }
 
     /**
@@ -41,6 +47,7 @@ public final class WriteAdmission {
      *
      * @param executor submits the proposal and completes the future. Commands that are queued
      *     before it runs share one log entry.
+     * @param remaining the time until the caller's deadline, or null if it has none
      * @param toResult converts the apply result; an exception fails the future
      * @return completes when the command is durable on a majority and applied. Fails with {@link
      *     RegionException} if the command had no effect; after any other failure of the proposal
@@ -53,13 +60,21 @@ public final class WriteAdmission {
             RegionPeer region,
             RaftCommand.ClientCommand command,
             Executor executor,
+            @Nullable Duration remaining,
             Function<ApplyResult, R> toResult) {
         int sizeBytes = RaftCommandCodec.sizeOf(command);
         checkDiskSpace(region, command, sizeBytes);
-        if (!budget.tryReserve(sizeBytes)) {
+        RequestMemoryBudget reserved = budget.tryReserve(sizeBytes, command.isRenewal());
+        if (reserved == null) {
             throw RegionErrors.serverIsBusy();
         }
-        return region.propose(command, executor, () -> budget.release(sizeBytes), toResult);
+        RegionPeer.ProposalGate gate =
+                sizeBytes < CongestionWindow.MIN_REQUEST_BYTES || command.isRenewal()
+                        ? Supplier::get
+                        : proposal ->
+                                throttle.submit(
+                                        region.descriptor(), sizeBytes, remaining, proposal);
+        return region.propose(command, executor, gate, () -> reserved.release(sizeBytes), toResult);
     }
 
     /** Lets only commands that add no data use the reserved disk space. */

@@ -25,6 +25,7 @@ import io.flaredb.proto.kv.RequestId;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.RequestMemoryBudget;
+import io.flaredb.server.admission.TieredMemoryBudget;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.server.request.RequestFailure.Code;
@@ -81,7 +82,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
      */
     private final LoadingCache<String, KvSender> writers;
 
-    private final RequestMemoryBudget budget;
+    private final TieredMemoryBudget budget;
     private final int maxResponseBytes;
     private volatile @Nullable WatchProxy watches;
     private volatile long clusterId;
@@ -116,7 +117,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                 CacheBuilder.newBuilder()
                         .maximumSize(MAX_WRITERS)
                         .build(CacheLoader.from(cluster::kvWithOwnSessions));
-        this.budget = new RequestMemoryBudget(maxInFlightBytes);
+        this.budget = new TieredMemoryBudget(maxInFlightBytes);
         this.maxResponseBytes = maxResponseBytes;
     }
 
@@ -128,7 +129,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
 
     /** Returns a sender for the reads that the store makes itself, as a node. */
     public KvSender reader() {
-        return cluster.kv();
+        return cluster.coordinationKv();
     }
 
     /**
@@ -163,7 +164,9 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
             return;
         }
         int sizeBytes = ((Message) request).getSerializedSize();
-        if (!budget.tryReserve(sizeBytes)) {
+        RequestMemoryBudget reserved =
+                budget.tryReserve(sizeBytes, method == KvMethod.LEASE_KEEP_ALIVE);
+        if (reserved == null) {
             responder.fail(
                     closed
                             ? noEffect(Code.UNAVAILABLE, SHUTTING_DOWN, null)
@@ -175,11 +178,11 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
         }
         Deadline deadline =
                 Deadline.after(timeoutFor(context.remainingTime()), context::isCancelled);
-        PageAllowance page = new PageAllowance(budget, deadline, maxResponseBytes);
+        PageAllowance page = new PageAllowance(budget.shared(), deadline, maxResponseBytes);
         Futures.started(() -> start(method, request, context.caller(), deadline, page))
                 .whenComplete((response, error) -> {
                     page.release();
-                    budget.release(sizeBytes);
+                    reserved.release(sizeBytes);
                     if (error == null) {
                         respond(method, response, context, responder);
                     } else {
@@ -230,7 +233,8 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                         ? writers.getUnchecked(caller.name())
                         : cluster.kv(id);
             }
-            case REPEATABLE, RESOLVE -> cluster.kv();
+            case REPEATABLE -> cluster.coordinationKv();
+            case RESOLVE -> cluster.kv();
         };
     }
 
@@ -238,7 +242,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
     @SuppressWarnings("unchecked") // the copy has the type of the response
     private static <R> void respond(
             KvMethod<?, R> method, R response, RequestContext context, Responder<R> responder) {
-        if (context.hasResponseCapacity()) {
+        if (context.hasCapacityFor(response)) {
             responder.respond(response);
         } else if (method.kind() == KvMethod.Kind.READ) {
             responder.fail(

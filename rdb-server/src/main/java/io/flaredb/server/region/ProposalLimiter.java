@@ -47,6 +47,11 @@ final class ProposalLimiter {
         this.executor = executor;
     }
 
+    /** Returns a limiter that shares only the executor with this one. */
+    ProposalLimiter withOwnSlots() {
+        return new ProposalLimiter(executor);
+    }
+
     /**
      * Acquires a slot if the region is the sole writer, the store is below its limit and no
      * deferred proposal is waiting.

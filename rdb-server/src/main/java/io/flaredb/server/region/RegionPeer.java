@@ -36,6 +36,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -61,6 +62,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private final AtomicLong snapshotInstallCount = new AtomicLong();
     private final InFlightWrites inFlightWrites = new InFlightWrites();
     private final ProposalBatcher proposals;
+    private final ProposalBatcher renewals; // separate, so that they overtake queued writes
     private final RegionClock clock;
     private final ReadIndexBatcher readIndexBatcher =
             new ReadIndexBatcher(() -> requestReadIndex(Consistency.READ_INDEX));
@@ -74,6 +76,13 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
     private volatile @Nullable Peer joiningPeer;
     private volatile Region pdDescriptor = Region.getDefaultInstance();
     private volatile @Nullable RaftGroup<ApplyResult> group; // null until started
+
+    /** Decides when a client command is proposed. */
+    @FunctionalInterface
+    public interface ProposalGate {
+        /** Starts the proposal now or later, or fails without starting it. */
+        CompletableFuture<ApplyResult> submit(Supplier<CompletableFuture<ApplyResult>> proposal);
+    }
 
     private record Waiter(Predicate<Region> condition, CompletableFuture<Region> done) {}
 
@@ -102,6 +111,7 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
         this.stateMachine = new KvStateMachine(engine.replicas(), id, range, history);
         this.clock = new RegionClock(elapsed);
         this.proposals = new ProposalBatcher(this::proposeToGroup, limiter);
+        this.renewals = new ProposalBatcher(this::proposeToGroup, limiter.withOwnSlots());
     }
 
     /** Returns the key range of a region. */
@@ -209,16 +219,20 @@ public final class RegionPeer implements RegionStateMachine.DescriptorHolder {
      * Like {@link #propose(RaftCommand)}, but batches a client command with concurrent ones.
      *
      * @param executor runs the proposal; commands that are queued before it runs share a log entry
+     * @param gate not used for the retry of a write that is in flight
      * @param onComplete always runs, before the returned future completes
      * @param toResult converts the apply result; an exception fails the future
      */
     public <R> CompletableFuture<R> propose(
             RaftCommand.ClientCommand entry,
             Executor executor,
+            ProposalGate gate,
             Runnable onComplete,
             Function<ApplyResult, R> toResult) {
+        ProposalBatcher batcher = entry.isRenewal() ? renewals : proposals;
+        Supplier<CompletableFuture<ApplyResult>> proposal = () -> batcher.add(entry, executor);
         return pendingProposals.add(
-                () -> inFlightWrites.proposeOrJoin(entry, () -> proposals.add(entry, executor)),
+                () -> inFlightWrites.proposeOrJoin(entry, () -> gate.submit(proposal)),
                 onComplete,
                 toResult);
     }

@@ -1,5 +1,6 @@
 package io.flaredb.server.request;
 
+import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.raft.group.RaftGroup.Consistency;
 import io.flaredb.server.admission.ReadPool;
@@ -139,7 +140,11 @@ final class ReadHandler {
             request.fail(CANCELLED);
             return;
         }
-        if (!request.context().hasResponseCapacity()) {
+        // Lock holders and lease checks depend on these reads, whose responses are usually small.
+        boolean isEssential =
+                request.method() == KvMethod.CAS_GET || request.method() == KvMethod.LEASE_GET;
+        boolean hasCapacity = request.context().hasResponseCapacity();
+        if (!hasCapacity && !isEssential) {
             request.fail(RegionErrors.serverIsBusy());
             return;
         }
@@ -150,7 +155,11 @@ final class ReadHandler {
             fail(request, e);
             return;
         }
-        request.succeed(response);
+        if (hasCapacity || request.context().hasCapacityFor(response)) {
+            request.succeed(response);
+        } else {
+            request.fail(RegionErrors.serverIsBusy());
+        }
     }
 
     private void fail(InFlightRequest<?> request, Throwable failure) {

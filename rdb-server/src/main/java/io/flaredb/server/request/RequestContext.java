@@ -1,5 +1,7 @@
 package io.flaredb.server.request;
 
+import com.google.protobuf.MessageLite;
+import io.flaredb.client.transport.CongestionWindow;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.admission.WriteAdmission;
 import java.time.Duration;
@@ -32,6 +34,13 @@ public interface RequestContext {
      */
     default boolean hasResponseCapacity() {
         return true;
+    }
+
+    /** Returns whether the transport can buffer this response. A small one always fits. */
+    default boolean hasCapacityFor(Object response) {
+        return hasResponseCapacity()
+                || ((MessageLite) response).getSerializedSize()
+                        < CongestionWindow.MIN_REQUEST_BYTES;
     }
 
     /**

@@ -100,6 +100,7 @@ final class ReservationHandler {
                         region,
                         new RaftCommand.Write(failingSwap(key)),
                         WriteAdmission.UNBATCHED,
+                        null,
                         _ -> true)
                 .exceptionally(_ -> true);
     }

@@ -165,6 +165,7 @@ final class WriteHandler {
                 region,
                 command,
                 request.context().writeExecutor(),
+                request.context().remainingTime(),
                 applied -> toResponse.apply(dedupResult(applied)));
     }
 

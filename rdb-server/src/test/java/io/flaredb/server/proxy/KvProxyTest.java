@@ -57,6 +57,13 @@ class KvProxyTest {
     }
 
     @Test
+    void admitsSmallRequestWhenLargeOnesExhaustTheBudget() {
+        put();
+
+        assertThat(put(1).failure).isNotDone();
+    }
+
+    @Test
     void closeFailsRequestsInFlightAndRejectsNewOnes() {
         Put inFlight = put();
         proxy.close();
@@ -81,10 +88,17 @@ class KvProxyTest {
     }
 
     private Put put() {
+        return put(4_096);
+    }
+
+    private Put put(int valueBytes) {
         Put put = new Put();
         proxy.forward(
                 KvMethod.RAW_PUT,
-                RawPutRequest.newBuilder().setKey(ByteString.copyFromUtf8("k")).build(),
+                RawPutRequest.newBuilder()
+                        .setKey(ByteString.copyFromUtf8("k"))
+                        .setValue(ByteString.copyFrom(new byte[valueBytes]))
+                        .build(),
                 put,
                 put);
         return put;

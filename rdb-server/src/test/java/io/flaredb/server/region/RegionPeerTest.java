@@ -23,6 +23,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -182,7 +183,13 @@ class RegionPeerTest {
     private void assertProposalFails(Executor executor, AtomicInteger completed) {
         RaftCommand.ClientCommand write =
                 new RaftCommand.Write(new Command.RawDelete(Bytes.utf8("k")));
-        assertThat(peer.propose(write, executor, completed::incrementAndGet, applied -> applied))
+        assertThat(
+                        peer.propose(
+                                write,
+                                executor,
+                                Supplier::get,
+                                completed::incrementAndGet,
+                                applied -> applied))
                 .isCompletedExceptionally();
     }
 

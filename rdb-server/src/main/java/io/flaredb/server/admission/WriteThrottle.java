@@ -1,0 +1,117 @@
+package io.flaredb.server.admission;
+
+import com.google.common.cache.CacheBuilder;
+import com.google.common.cache.CacheLoader;
+import com.google.common.cache.LoadingCache;
+import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.transport.CongestionWindow;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.server.region.RegionErrors;
+import io.micrometer.core.instrument.Counter;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Keeps bulk writes out of the Raft log until they can commit quickly. The log commits in order, so
+ * a renewal can overtake a write only while that write waits here. Thread-safe.
+ *
+ * <p>Regions on the same stores share their windows, because they share links and disks. With one
+ * window per store, a region that has lost its quorum would block the others.
+ */
+public final class WriteThrottle implements AutoCloseable {
+    private static final Duration TARGET_DELAY = Duration.ofMillis(250);
+
+    /** Pipelines two values of the maximum size, and takes about 4 s at 10 Mbit/s. */
+    private static final long MAX_WINDOW_BYTES = 5L << 20;
+
+    /**
+     * A write waits this long, and as long again per MiB. The rejection then arrives before a
+     * client with the default timeout suspects the store and sends a hedged request.
+     */
+    private static final long MAX_WAIT_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+
+    /** Longer than any wait. It replaces an absent or later deadline. */
+    private static final Duration MAX_TIMEOUT = Duration.ofHours(1);
+
+    private static final Duration BACKOFF = Duration.ofMillis(20);
+
+    private record WindowKey(List<Long> storeIds, boolean large) {}
+
+    private final LoadingCache<WindowKey, CongestionWindow> windows =
+            CacheBuilder.newBuilder()
+                    .expireAfterAccess(Duration.ofMinutes(10))
+                    .build(
+                            CacheLoader.from(() ->
+                                    new CongestionWindow(
+                                            TARGET_DELAY, MAX_WINDOW_BYTES, System::nanoTime)));
+    private final Timer timer = new Timer("write-throttle");
+    private final MetricGroup metrics;
+    private final Counter rejections;
+
+    public WriteThrottle(MetricGroup metrics) {
+        this.metrics = metrics;
+        this.rejections =
+                metrics.counter(
+                        "flaredb.write.throttle.rejections",
+                        "Writes that were rejected because earlier writes commit too slowly");
+        metrics.gauge(
+                "flaredb.write.throttle.queued",
+                "Writes that wait for earlier writes to commit",
+                () ->
+                        windows.asMap().values().stream()
+                                .mapToInt(CongestionWindow::queueLength)
+                                .sum());
+    }
+
+    /**
+     * Starts a proposal when its window has capacity, or fails with ServerIsBusy.
+     *
+     * @param remaining the time until the caller's deadline, or null if it has none
+     */
+    <R> CompletableFuture<R> submit(
+            Region region,
+            int sizeBytes,
+            @Nullable Duration remaining,
+            Supplier<CompletableFuture<R>> proposal) {
+        Deadline deadline =
+                Deadline.after(
+                        remaining == null || remaining.compareTo(MAX_TIMEOUT) > 0
+                                ? MAX_TIMEOUT
+                                : remaining);
+        long maxWaitNanos = MAX_WAIT_NANOS + ((MAX_WAIT_NANOS * sizeBytes) >> 20);
+        return windowOf(region, sizeBytes)
+                .acquire(sizeBytes, deadline, maxWaitNanos, timer)
+                .thenCompose(permit -> {
+                    if (permit == null) {
+                        rejections.increment();
+                        throw RegionErrors.serverIsBusy(
+                                BACKOFF, "writes arrive faster than the region can commit them");
+                    }
+                    return Futures.started(proposal)
+                            .whenComplete((_, failure) -> permit.complete(failure == null));
+                });
+    }
+
+    private CongestionWindow windowOf(Region region, int sizeBytes) {
+        List<Long> storeIds = new ArrayList<>(region.getPeersCount());
+        region.getPeersList().forEach(peer -> storeIds.add(peer.getStoreId()));
+        storeIds.sort(null);
+        return windows.getUnchecked(
+                new WindowKey(storeIds, sizeBytes >= CongestionWindow.LARGE_BYTES));
+    }
+
+    /** Rejects the waiting writes. */
+    @Override
+    public void close() {
+        timer.close();
+        metrics.close();
+    }
+}
