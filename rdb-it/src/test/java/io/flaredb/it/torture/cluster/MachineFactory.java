@@ -26,11 +26,12 @@ import org.jspecify.annotations.Nullable;
 final class MachineFactory implements AutoCloseable {
     /**
      * JVM options for a small footprint and a fast start, since several clusters may share a host.
+     * The deadline queues get their minimum size, so that they overflow.
      */
     private static final Map<String, String> ENVIRONMENT =
             Map.of(
                     NodeSpec.JAVA_OPTS,
-                    "-Xmx384m -XX:+UseSerialGC -XX:TieredStopAtLevel=1",
+                    "-Xmx384m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dflaredb.expiry.budgetBytes=0",
                     "FLAREDB_LOG_LEVEL",
                     "info");
 

@@ -19,6 +19,7 @@ import java.util.SplittableRandom;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.random.RandomGenerator;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -67,6 +68,7 @@ public final class CoordinationWorkload {
     private final List<AuditedWatcher> watchers = new ArrayList<>();
     private final List<ExpiryClient> expiryClients = new ArrayList<>();
     private final LockWorkload locks;
+    private final RegistrationWorkload registrations;
 
     // Confined to their thread until it has stopped.
     private @Nullable AuditedWatcher shortLived;
@@ -97,6 +99,12 @@ public final class CoordinationWorkload {
         startWatchers(random);
         startWriters(clients, options.rate() * WRITER_SHARE, random);
         startContenders(clients, connector, options.rate() * CONTENDER_SHARE, random);
+        SessionWriter sessions = new SessionWriter(clients.getFirst(), executor, random.split());
+        writerThreads.add("sessions", SessionWriter.STEPS_PER_SECOND, sessions::step);
+        registrations =
+                new RegistrationWorkload(clients.getLast(), regions, executor, random.split());
+        writerThreads.add(
+                "registrations", RegistrationWorkload.STEPS_PER_SECOND, registrations::step);
     }
 
     /** An expire event shows an early expiry more precisely than a periodic read does. */
@@ -211,6 +219,15 @@ public final class CoordinationWorkload {
                                                     Kind.NOT_EXPIRED, key + " did not expire")));
             writerThreads.run(
                     "final lock acquisitions", () -> locks.checkAvailable(reader, SETTLE_TIMEOUT));
+            writerThreads.run(
+                    "final reads of registered keys",
+                    () ->
+                            awaitEmpty(() -> registrations.missingKeys(reader))
+                                    .forEach(key ->
+                                            problems.report(
+                                                    Kind.LOST,
+                                                    key + " is registered but missing")));
+            registrations.close();
             awaitEmpty(watchAudit::mismatches)
                     .forEach(mismatch -> problems.report(Kind.WATCH_MISMATCH, mismatch));
         }
@@ -234,8 +251,10 @@ public final class CoordinationWorkload {
     }
 
     private List<Bytes> unexpiredKeys(FlareDb reader) {
-        return expiryClients.stream()
-                .flatMap(client -> client.unexpiredKeys(reader).stream())
+        return Stream.concat(
+                        SessionWriter.unexpiredKeys(reader).stream(),
+                        expiryClients.stream()
+                                .flatMap(client -> client.unexpiredKeys(reader).stream()))
                 .toList();
     }
 
