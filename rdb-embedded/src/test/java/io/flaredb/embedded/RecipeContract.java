@@ -184,6 +184,22 @@ abstract class RecipeContract {
     }
 
     @Test
+    void renewsALeaseWhileTheExecutorBlocksItsCaller() throws Exception {
+        LeaseId id = db.leases().grantUnmanaged(LONG_TTL);
+        CompletableFuture<Void> blocked = new CompletableFuture<>();
+        executor =
+                task -> {
+                    blocked.complete(null);
+                    testEnded.join();
+                    task.run();
+                };
+        var _ = db.leases().async().grantUnmanaged(LONG_TTL);
+        result(blocked);
+
+        assertThat(db.leases().renew(id)).isEqualTo(LONG_TTL);
+    }
+
+    @Test
     void blockedListenersShareFewThreadsAndDelayNoOtherWatch() throws Exception {
         int count = 300;
         Bytes key = utf8("many-listeners");

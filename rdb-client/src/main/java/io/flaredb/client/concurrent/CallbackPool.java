@@ -6,6 +6,7 @@ import java.util.ArrayDeque;
 import java.util.Queue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -16,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * <p>If all threads are blocked, virtual threads also take callbacks from the queue (Java 21 and
  * later). Virtual threads alone would not do, because the application can occupy their carriers.
  *
- * <p>The callers bound the queue: it has at most one entry per watch, lock request or registered
+ * <p>The callers bound the queue: it has at most one entry per watch, request or registered
  * callback.
  */
 public final class CallbackPool implements Executor, AutoCloseable {
@@ -177,6 +178,16 @@ public final class CallbackPool implements Executor, AutoCloseable {
             idleThreads--;
         }
         return queue.remove();
+    }
+
+    /**
+     * Returns an executor that never blocks its caller, even if the given one blocks or runs tasks
+     * directly.
+     */
+    public Executor relayTo(Executor executor) {
+        return executor instanceof ForkJoinPool
+                ? executor
+                : task -> execute(() -> Futures.dispatch(executor, task));
     }
 
     /** Returns whether a callback is waiting for a thread. */

@@ -2,7 +2,6 @@ package io.flaredb.client.coordination;
 
 import io.flaredb.client.AsyncCasKv;
 import io.flaredb.client.concurrent.CallbackPool;
-import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
 import io.flaredb.client.lease.AsyncLeases;
 import io.flaredb.client.watch.AsyncWatches;
@@ -14,7 +13,6 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -68,11 +66,7 @@ final class LockManager {
                 new CallbackPool("flaredb-lock-lost", LOSS_THREADS, Duration.ZERO, timer);
         this.completions =
                 new CallbackPool("flaredb-lock-result", COMPLETION_THREADS, Duration.ZERO, timer);
-        // Another kind of executor may block, or run the holder's work on the loop.
-        this.executor =
-                executor instanceof ForkJoinPool
-                        ? executor
-                        : task -> completions.execute(() -> Futures.dispatch(executor, task));
+        this.executor = completions.relayTo(executor);
     }
 
     /** Registers a contender. Returns false if the client is closed. */

@@ -44,6 +44,7 @@ import java.util.function.Function;
 /** Implements {@link FlareDb} on top of a remote or embedded {@link Backend}. Thread-safe. */
 public final class DefaultFlareDb implements FlareDb {
     private static final int LEASE_LOSS_THREADS = 32;
+    private static final int LEASE_COMPLETION_THREADS = 8;
     private static final int MAX_LOCK_OPERATIONS = 1 << 20;
 
     private final Backend backend;
@@ -59,6 +60,7 @@ public final class DefaultFlareDb implements FlareDb {
     private final OperationRunner.Lifecycle lockLifecycle;
 
     private final CallbackPool leaseLossCallbacks;
+    private final CallbackPool leaseCompletions;
     private final WatchManager lockWatchManager;
     private final RetryLoop retry;
     private final OperationRunner.Lifecycle lifecycle;
@@ -145,18 +147,29 @@ public final class DefaultFlareDb implements FlareDb {
         this.leaseLossCallbacks =
                 new CallbackPool(
                         "flaredb-lease-lost", LEASE_LOSS_THREADS, Duration.ZERO, leaseTimer);
+        this.leaseCompletions =
+                new CallbackPool(
+                        "flaredb-lease-result",
+                        LEASE_COMPLETION_THREADS,
+                        Duration.ZERO,
+                        leaseTimer);
+        Executor leaseExecutor = leaseCompletions.relayTo(executor);
         this.renewer =
                 new LeaseRenewer(
                         new KeepAliveSender(coordinationKv, options),
                         leaseTimer::after,
                         System::nanoTime,
                         leaseLossCallbacks,
-                        executor,
+                        leaseExecutor,
                         options.metrics());
         this.leases =
                 new BlockingLeaseClient(
                         new AsyncLeaseClient(coordinationKv, direct, renewer),
-                        new AsyncLeaseClient(coordinationKv, dispatching, renewer),
+                        new AsyncLeaseClient(
+                                coordinationKv,
+                                OperationRunner.dispatching(
+                                        options.withExecutor(leaseExecutor), lifecycle),
+                                renewer),
                         executor);
         this.lockLifecycle =
                 new OperationRunner.Lifecycle(options.withMaxInFlight(MAX_LOCK_OPERATIONS));
@@ -234,6 +247,7 @@ public final class DefaultFlareDb implements FlareDb {
         watchManager.close();
         renewer.close();
         leaseLossCallbacks.close();
+        leaseCompletions.close();
         retry.close();
         backend.close();
         leaseTimer.close();

@@ -51,7 +51,10 @@ public final class RemoteBackend implements Backend {
      */
     private final ChannelPool watchChannels;
 
-    /** Keeps leases and locks out of the queues and socket buffers that bulk transfers fill. */
+    /**
+     * Keeps leases and locks out of the queues and socket buffers that bulk transfers fill, and off
+     * the threads that a direct executor can block.
+     */
     private final ChannelPool coordinationChannels;
 
     private final RetryLoop retry;
@@ -78,7 +81,7 @@ public final class RemoteBackend implements Backend {
         List<HostAndPort> addresses = Addresses.parseList(endpoints);
         this.channels = new ChannelPool(identity);
         this.pdChannels = new ChannelPool(channels);
-        this.coordinationChannels = new ChannelPool(channels);
+        this.coordinationChannels = ChannelPool.singleThreaded(identity);
         this.retry = new RetryLoop(timer, metrics);
         this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
         StoreHealth health = new StoreHealth();

@@ -98,12 +98,17 @@ public final class ChannelPool implements AutoCloseable {
     }
 
     /** Creates a pool with a custom idle timeout, for tests. */
-    @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
     ChannelPool(ClientIdentity identity, Duration idleTimeout) {
+        this(identity, idleTimeout, LOOPS);
+    }
+
+    @SuppressWarnings("deprecation") // the replacement of NioEventLoopGroup requires gRPC 1.82
+    private ChannelPool(ClientIdentity identity, Duration idleTimeout, int loopCount) {
         this.identity = identity;
         this.idleTimeout = idleTimeout;
         this.loops =
-                new NioEventLoopGroup(LOOPS, new DefaultThreadFactory("flaredb-client-io", true));
+                new NioEventLoopGroup(
+                        loopCount, new DefaultThreadFactory("flaredb-client-io", true));
         this.ownsLoops = true;
     }
 
@@ -116,6 +121,11 @@ public final class ChannelPool implements AutoCloseable {
         this.idleTimeout = owner.idleTimeout;
         this.loops = owner.loops;
         this.ownsLoops = false;
+    }
+
+    /** Creates a pool with one event loop of its own. */
+    public static ChannelPool singleThreaded(ClientIdentity identity) {
+        return new ChannelPool(identity, IDLE_TIMEOUT, 1);
     }
 
     /** Returns the channel to a server. It connects on first use. */
