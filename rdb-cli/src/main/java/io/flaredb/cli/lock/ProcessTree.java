@@ -2,6 +2,7 @@ package io.flaredb.cli.lock;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.io.IOException;
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -112,19 +113,7 @@ final class ProcessTree implements AutoCloseable {
 
     /** Returns the processes, with parents before their children. */
     private synchronized Set<ProcessHandle> poll() {
-        Set<ProcessHandle> found = new LinkedHashSet<>();
-        for (ProcessHandle root : roots()) {
-            if (!found.add(root)) {
-                continue;
-            }
-            if (adoptsOrphans && root.pid() != command.pid()) {
-                // It counts until the next poll, which finds any children that it has left.
-                Subreaper.reap(root);
-            }
-            if (root.isAlive()) {
-                root.descendants().forEach(found::add);
-            }
-        }
+        Set<ProcessHandle> found = adoptsOrphans ? findBelowThisProcess() : findBelowMembers();
         if (!found.equals(members)) {
             members = found;
             watchdog.report(found);
@@ -132,18 +121,37 @@ final class ProcessTree implements AutoCloseable {
         return found;
     }
 
-    @GuardedBy("this")
-    private List<ProcessHandle> roots() {
-        if (adoptsOrphans) {
-            return ProcessHandle.current()
-                    .children()
-                    .filter(child -> !unrelated.contains(child))
-                    .toList();
+    /** Scans the process table once. A scan per orphan could take longer than the lock lasts. */
+    private Set<ProcessHandle> findBelowThisProcess() {
+        Set<ProcessHandle> found = new LinkedHashSet<>();
+        Set<ProcessHandle> excluded = new HashSet<>(unrelated);
+        for (ProcessHandle process : ProcessHandle.current().descendants().toList()) {
+            if (excluded.contains(process)
+                    || process.parent().filter(excluded::contains).isPresent()) {
+                excluded.add(process);
+                continue;
+            }
+            found.add(process);
+            if (process.pid() != command.pid()) {
+                // It counts until the next poll, which finds any children that it has left.
+                Subreaper.reap(process);
+            }
         }
-        // An orphan is then known only from an earlier poll. A zombie is alive, but has no command.
-        return Stream.concat(Stream.of(command.toHandle()), members.stream())
-                .filter(member -> member.isAlive() && member.info().command().isPresent())
-                .toList();
+        return found;
+    }
+
+    /** Finds an orphan only if an earlier poll has seen it. */
+    @GuardedBy("this")
+    private Set<ProcessHandle> findBelowMembers() {
+        Set<ProcessHandle> found = new LinkedHashSet<>();
+        for (ProcessHandle member :
+                Stream.concat(Stream.of(command.toHandle()), members.stream()).toList()) {
+            // A zombie is alive, but has no command.
+            if (member.isAlive() && member.info().command().isPresent() && found.add(member)) {
+                member.descendants().forEach(found::add);
+            }
+        }
+        return found;
     }
 
     /** Kills the remaining processes, without waiting for them. */

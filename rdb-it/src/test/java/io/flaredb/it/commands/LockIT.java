@@ -91,6 +91,17 @@ class LockIT {
         }
     }
 
+    @Test
+    void sigtermStopsAThousandOrphansAndReleasesTheLock() {
+        String script = "for i in $(seq 1000); do sleep 600 & done; echo - $! -";
+        try (FlareProcess holder = holdInOwnGroup("orphans", script)) {
+            holder.terminate();
+
+            assertThat(countKeys("orphans")).isZero();
+            awaitExitOfChild(holder);
+        }
+    }
+
     @ParameterizedTest
     @ValueSource(strings = {"INT", "HUP", "KILL"})
     void signalToTheProcessGroupStopsAWorkerOutsideTheGroup(String signal) throws Exception {
