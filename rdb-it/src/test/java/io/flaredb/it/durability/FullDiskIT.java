@@ -12,6 +12,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchOptions;
@@ -31,12 +32,14 @@ import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Tag;
@@ -124,6 +127,29 @@ class FullDiskIT {
             db.cas().put(key, key);
             await().atMost(FlareProcess.DEADLINE).until(() -> events.size() == 81);
             assertThat(events).hasOnlyElementsOfType(WatchEvent.Put.class);
+        }
+    }
+
+    @Test
+    @Tag("full")
+    void leaseGetsAGracePeriodAfterTheDiskWasTooFullForRenewals() throws IOException {
+        Path data = directory.resolve("disk");
+        try (SmallDisk disk = SmallDisk.mount(data, DISK_MEBIBYTES);
+                SingleNodeCluster cluster = clusterOn(data);
+                FlareDb db = FlareDb.connect(cluster.pdAddress())) {
+            awaitWrites(db);
+            LeaseId lease = db.leases().grantUnmanaged(Duration.ofSeconds(20));
+            Callable<Boolean> isDue =
+                    () -> db.leases().inspect(lease).orElseThrow().remaining().toMillis() <= 1;
+            await().atMost(FlareProcess.DEADLINE)
+                    .until(() -> {
+                        disk.fill(BYTES_LEFT); // also takes the space that the store releases
+                        return isDue.call();
+                    });
+
+            disk.free();
+
+            await().atMost(FlareProcess.DEADLINE).until(() -> !isDue.call());
         }
     }
 

@@ -237,9 +237,11 @@ public final class ExpiryScheduler implements AutoCloseable {
     }
 
     private CompletableFuture<?> tick(RegionPeer region) {
-        return region.hasSpaceFor(TICK)
-                ? region.propose(TICK)
-                : CompletableFuture.completedFuture(null);
+        if (region.hasSpaceFor(TICK)) {
+            return region.propose(TICK);
+        }
+        region.clock().recordOutageSince(loggedMillis(region)); // renewals do not fit either
+        return CompletableFuture.completedFuture(null);
     }
 
     private long loggedMillis(RegionPeer region) {
