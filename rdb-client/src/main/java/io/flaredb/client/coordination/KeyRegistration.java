@@ -10,6 +10,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.keepalive.LeaseRenewer;
 import io.flaredb.client.keepalive.NonBlockingCallback;
 import io.flaredb.client.lease.AsyncLeases;
 import io.flaredb.client.lease.Lease;
@@ -101,9 +102,6 @@ final class KeyRegistration implements Registration, WatchListener {
             return;
         } else if (current == null) {
             send(client.leases().grant(ttl), this::onLease);
-        } else if (!current.isValid()) {
-            // After an outage the lease still exists, and so does the key.
-            send(client.leases().keepAlive(current.id()), this::onLease);
         } else if (started.isDone() && checkedChanges != changes) {
             long seen = changes;
             send(
@@ -150,7 +148,17 @@ final class KeyRegistration implements Registration, WatchListener {
     private void onLease(Lease valid) {
         lease = valid;
         changes++;
-        valid.onLost((NonBlockingCallback) () -> loop.execute(this::advance));
+        ownsKey = false;
+        // After an outage the lease still exists, and so does the key.
+        LeaseRenewer.renewThroughOutages(valid);
+        valid.onLost((NonBlockingCallback) () -> loop.execute(() -> onLeaseLost(valid)));
+    }
+
+    private void onLeaseLost(Lease lost) {
+        if (!closed && lost.equals(lease)) {
+            lease = null;
+            advance();
+        }
     }
 
     private <T> void send(CompletableFuture<T> request, Consumer<T> onSuccess) {

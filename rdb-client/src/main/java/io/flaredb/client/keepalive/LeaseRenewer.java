@@ -145,6 +145,16 @@ public final class LeaseRenewer implements AutoCloseable {
         }
     }
 
+    /**
+     * Keeps renewing a lease after its TTL has passed, in the shared requests. It is then invalid
+     * until a renewal succeeds, and is lost only if it has ended or the client is closed.
+     *
+     * @param lease a result of {@link #manage} that is not exposed to the application
+     */
+    public static void renewThroughOutages(Lease lease) {
+        ((ManagedLease) lease).disableTimeout();
+    }
+
     /** Reports the loss of a lease that is known to have ended. */
     public void onEnded(LeaseId id) {
         List<Runnable> callbacks = new ArrayList<>();
@@ -179,11 +189,11 @@ public final class LeaseRenewer implements AutoCloseable {
             now = now();
             while (!queue.isEmpty() && queue.first().wakeAt <= now) {
                 ManagedLease lease = queue.first();
-                if (now >= lease.validUntil) {
+                if (now >= lease.lostAt()) {
                     lose(lease, State.TIMED_OUT, callbacks);
                 } else {
                     lease.state = State.RENEWING;
-                    reschedule(lease, lease.validUntil);
+                    reschedule(lease, now + lease.ttlNanos);
                     due.computeIfAbsent(lease.id, unused -> new ArrayList<>(1)).add(lease);
                     timeoutNanos = Math.min(timeoutNanos, lease.ttlNanos);
                 }
@@ -210,7 +220,7 @@ public final class LeaseRenewer implements AutoCloseable {
     @GuardedBy("lock")
     private void reschedule(ManagedLease lease, long wakeAt) {
         queue.remove(lease);
-        lease.wakeAt = Math.min(wakeAt, lease.validUntil);
+        lease.wakeAt = Math.min(wakeAt, lease.lostAt());
         queue.add(lease);
     }
 
@@ -298,7 +308,7 @@ public final class LeaseRenewer implements AutoCloseable {
                 for (ManagedLease lease : leases.getOrDefault(id, List.of())) {
                     // isValid() may have returned false, so a late response must not revive the
                     // lease.
-                    if (lease.state != State.RENEWING || now >= lease.validUntil) {
+                    if (lease.state != State.RENEWING || now >= lease.lostAt()) {
                         continue;
                     }
                     if (renewed) {
@@ -323,6 +333,7 @@ public final class LeaseRenewer implements AutoCloseable {
         private State state = State.IDLE;
         private long validUntil;
         private long wakeAt;
+        private boolean timesOut = true;
 
         /** Null until the lease is closed or abandoned. */
         private @Nullable CompletableFuture<Void> closing;
@@ -336,6 +347,16 @@ public final class LeaseRenewer implements AutoCloseable {
 
         private long floorToGrid(long time) {
             return time - time % gridNanos;
+        }
+
+        private void disableTimeout() {
+            synchronized (lock) {
+                timesOut = false;
+            }
+        }
+
+        private long lostAt() {
+            return timesOut ? validUntil : Long.MAX_VALUE;
         }
 
         private boolean isManaged() {

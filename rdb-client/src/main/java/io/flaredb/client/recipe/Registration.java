@@ -7,7 +7,7 @@ import java.util.concurrent.CompletableFuture;
  *
  * <p>The key is attached to a lease, so it expires if the process dies or its client is closed. The
  * registration renews the lease through any outage, replaces a lease that has ended, and creates
- * the key again after a deletion. It retries every failure, and logs a warning.
+ * the key again after a deletion. It retries every failure.
  *
  * <p>A registration is not exclusive. If another writer replaces the key, the registration leaves
  * that value in place until it is deleted. To change the value without a gap, register the key

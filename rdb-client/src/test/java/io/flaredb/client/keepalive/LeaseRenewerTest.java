@@ -93,6 +93,27 @@ class LeaseRenewerTest {
     }
 
     @Test
+    void leasesThatAreRenewedThroughAnOutageShareOneRequestAfterIt() {
+        List<Lease> leases = List.of(grant(TTL), grant(TTL), grant(TTL));
+        leases.forEach(LeaseRenewer::renewThroughOutages);
+        for (int ms = 5_000; ms <= 30_000; ms += 5_000) {
+            runUntil(ms);
+            requests.forEach(Request::fail);
+            requests.clear();
+        }
+        assertThat(leases).noneMatch(Lease::isValid);
+
+        respondsImmediately = true;
+        runUntil(31_000);
+        assertThat(requests).hasSize(1);
+        assertThat(leases).allMatch(Lease::isValid);
+        assertThat(losses).hasValue(0);
+
+        renewer.onEnded(leases.get(0).id());
+        assertThat(losses).hasValue(1);
+    }
+
+    @Test
     void reportsTheLossBeforeTheTtlHasPassedSinceTheLastRenewalWasSent() {
         Lease lease = grant(TTL);
         runUntil(8_000);
