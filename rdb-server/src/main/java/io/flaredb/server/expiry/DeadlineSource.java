@@ -45,6 +45,15 @@ public interface DeadlineSource {
     /** Returns the command that deletes those of the entries whose deadlines have passed. */
     RaftCommand expire(RegionPeer region, List<Bytes> keys);
 
+    /**
+     * Returns whether clients renew the entries. Their expiry is then proposed only after the
+     * region has committed a time past the deadline. A leader that has just lost its quorum would
+     * otherwise log an expiry that commits after the outage.
+     */
+    default boolean isRenewable() {
+        return false;
+    }
+
     /** Returns the maximum number of keys that {@link #expire} accepts. */
     int maxKeys();
 }

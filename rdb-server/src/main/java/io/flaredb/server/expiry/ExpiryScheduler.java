@@ -156,16 +156,21 @@ public final class ExpiryScheduler implements AutoCloseable {
         for (Map.Entry<RegionPeer, LedRegion> entry : led.entrySet()) {
             detectStall(entry.getKey(), entry.getValue());
             long now = entry.getKey().clock().nowMillis();
+            long committed = Math.min(now, loggedMillis(entry.getKey()));
+            boolean expiryNeedsTick = false;
             for (int i = 0; i < sources.size(); i++) {
                 DeadlineTracker tracker = entry.getValue().trackers.get(i);
-                tracker.expireDue(now);
+                long dueBefore = sources.get(i).isRenewable() ? committed : now;
+                tracker.expireDue(dueBefore);
                 tracker.scanIfNeeded(now, scanner, this::onFailure);
-                long untilFirst = tracker.queue().firstMillis() - now;
+                long first = tracker.queue().firstMillis();
+                expiryNeedsTick |= dueBefore <= first && first < now;
+                long untilFirst = first - now;
                 waitMillis = Math.min(waitMillis - 1, untilFirst) + 1;
                 queued[i] += tracker.queue().size();
                 lagMillis[i] = Math.max(lagMillis[i], tracker.queue().lagMillis(now));
             }
-            tickIfDue(entry.getKey(), entry.getValue(), now);
+            tickIfDue(entry.getKey(), entry.getValue(), now, expiryNeedsTick);
         }
         for (int i = 0; i < sources.size(); i++) {
             metrics.get(i).publish(queued[i], lagMillis[i]);
@@ -224,12 +229,12 @@ public final class ExpiryScheduler implements AutoCloseable {
         }
     }
 
-    private void tickIfDue(RegionPeer region, LedRegion state, long nowMillis) {
+    private void tickIfDue(RegionPeer region, LedRegion state, long nowMillis, boolean isUrgent) {
         long nearest = state.nearestMillis();
         long interval =
                 nearest - nowMillis <= NEAR_DEADLINE_MILLIS ? NEAR_TICK_MILLIS : FAR_TICK_MILLIS;
         if (nearest != DeadlineSource.NEVER
-                && nowMillis - loggedMillis(region) >= interval
+                && (isUrgent || nowMillis - loggedMillis(region) >= interval)
                 && state.tick.isDone()) {
             state.tickStartNanos = System.nanoTime();
             state.tick = tick(region);

@@ -65,6 +65,11 @@ public final class LeaseDeadlineSource implements DeadlineSource {
     }
 
     @Override
+    public boolean isRenewable() {
+        return true;
+    }
+
+    @Override
     public int maxKeys() {
         return RaftCommand.Expire.MAX_KEYS;
     }

@@ -41,6 +41,29 @@ class LeaseGraceTest {
         }
     }
 
+    @Test
+    void leaseSurvivesADeadlineThatPassesBeforeTheLeaderDetectsTheOutage(@TempDir Path dir) {
+        try (ExpiryFixture cluster = new ExpiryFixture(dir, 1, 2)) {
+            cluster.transferTo(1);
+            cluster.put(Bytes.utf8("first stamp of the term"), TTL_MILLIS);
+            cluster.advance(1);
+            Command grant = new Command.GrantLease(1, 1_000, 1, 1, "");
+            Bytes lease = ((CommandResult.LeaseGranted) cluster.write(grant).join()).leaseId();
+            cluster.awaitReplicas();
+            long granted = deadline(cluster, lease);
+
+            cluster.stop(2);
+            // Store 1 still leads. Its proposals commit after the next election.
+            var _ = cluster.peer(1).propose(new RaftCommand.Tick());
+            cluster.advanceOn(1_001, 1);
+            ExpiryFixture.await(() -> !cluster.peer(1).isLeader());
+            cluster.start(2);
+
+            ExpiryFixture.await(() -> deadline(cluster, lease) != granted);
+            assertThat(deadline(cluster, lease)).isGreaterThan(granted);
+        }
+    }
+
     private static long deadline(ExpiryFixture cluster, Bytes lease) {
         Bytes stored = cluster.node(1).engine().getLease(lease);
         return stored == null ? ENDED : LeaseRecord.decode(stored).deadline().regionTimeMillis();
