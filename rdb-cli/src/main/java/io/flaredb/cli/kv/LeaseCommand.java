@@ -108,8 +108,6 @@ public final class LeaseCommand extends CommandGroup {
                 "Exit code 5: the first renewal failed. Later ones are retried through an outage."
             })
     static final class KeepAlive extends ExistingLeaseCommand {
-        private static final Duration RETRY_DELAY = Duration.ofMillis(100);
-
         @Option(names = "--once", description = "Renew the lease once and exit.")
         private boolean once;
 
@@ -140,7 +138,10 @@ public final class LeaseCommand extends CommandGroup {
                 try {
                     return leases.keepAlive(id);
                 } catch (UnavailableException e) {
-                    Thread.sleep(RETRY_DELAY);
+                    // The call has already retried with backoff until its timeout.
+                    if (Thread.interrupted()) {
+                        throw new InterruptedException();
+                    }
                 }
             }
         }

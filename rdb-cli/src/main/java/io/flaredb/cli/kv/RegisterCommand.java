@@ -10,6 +10,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.recipe.Registration;
 import java.time.Duration;
+import java.util.concurrent.CountDownLatch;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -46,7 +47,7 @@ public final class RegisterCommand extends ClientCommand {
                 Registration _ = db.recipes().register(decodedKey, decodedValue, ttl)) {
             output.acknowledge("registered");
             output.finish();
-            Thread.sleep(Long.MAX_VALUE);
+            new CountDownLatch(1).await(); // until a signal interrupts this thread
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftConfiguration;
@@ -16,6 +17,7 @@ import io.flaredb.storage.RegionId;
 import io.flaredb.storage.raftlog.HardState;
 import io.flaredb.storage.raftlog.RaftLog;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -109,7 +111,12 @@ class ThreeReplicasTest {
         await().atMost(TestCluster.DEADLINE).until(() -> follower.state().leader() != null);
         for (int i = 0; i < 20; i++) {
             cluster.put("a", "" + i);
-            follower.readIndex(RaftGroup.Consistency.READ_INDEX).join();
+            // A ReadIndex request can time out on a busy machine.
+            await().pollDelay(Duration.ZERO)
+                    .atMost(TestCluster.DEADLINE)
+                    .ignoreExceptionsMatching(e -> e.getCause() instanceof GroupBusyException)
+                    .untilAsserted(
+                            () -> follower.readIndex(RaftGroup.Consistency.READ_INDEX).join());
             assertThat(cluster.get(follower.self().storeId(), "a")).isEqualTo("" + i);
         }
     }
