@@ -49,9 +49,13 @@ public final class EventLoops implements AutoCloseable {
         return ImmutableList.<Executor>copyOf(group);
     }
 
-    /** Shuts the loops down; tasks already submitted still run. Close the server first. */
+    /**
+     * Shuts the loops down; tasks already submitted still run. Close the server first. Waits up to
+     * 5 s for the loops, because a closed socket keeps its port until its selector has released it.
+     */
     @Override
     public void close() {
-        group.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS);
+        group.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS)
+                .awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
     }
 }

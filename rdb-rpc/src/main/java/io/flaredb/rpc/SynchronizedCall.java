@@ -4,10 +4,11 @@ import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import io.grpc.Metadata;
 import io.grpc.ServerCall;
 import io.grpc.Status;
+import java.util.concurrent.RejectedExecutionException;
 
 /**
  * A server call that the server may close while its service is still sending. Output after the
- * first close or after a cancellation is discarded. Thread-safe.
+ * first close, a cancellation or the shutdown is discarded. Thread-safe.
  */
 final class SynchronizedCall<Q, R> extends SimpleForwardingServerCall<Q, R> {
     /**
@@ -23,16 +24,21 @@ final class SynchronizedCall<Q, R> extends SimpleForwardingServerCall<Q, R> {
     }
 
     @Override
+    public void request(int messages) {
+        unlessTerminated(() -> super.request(messages));
+    }
+
+    @Override
     public synchronized void sendHeaders(Metadata headers) {
         if (isOpen()) {
-            super.sendHeaders(headers);
+            unlessTerminated(() -> super.sendHeaders(headers));
         }
     }
 
     @Override
     public synchronized void sendMessage(R message) {
         if (isOpen()) {
-            super.sendMessage(message);
+            unlessTerminated(() -> super.sendMessage(message));
         }
     }
 
@@ -40,11 +46,19 @@ final class SynchronizedCall<Q, R> extends SimpleForwardingServerCall<Q, R> {
     public synchronized void close(Status status, Metadata trailers) {
         if (isOpen()) {
             closed = true;
-            super.close(abbreviate(status), trailers);
+            unlessTerminated(() -> super.close(abbreviate(status), trailers));
         }
     }
 
-    /** A cancelled call may have outlived the server, whose event loops then reject all output. */
+    /** The event loops can terminate after a handler's thread has found its call open. */
+    private static void unlessTerminated(Runnable operation) {
+        try {
+            operation.run();
+        } catch (RejectedExecutionException terminated) {
+            // The connection is already closed.
+        }
+    }
+
     private boolean isOpen() {
         return !closed && !isCancelled();
     }

@@ -12,6 +12,7 @@ import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
+import io.grpc.MethodDescriptor;
 import io.grpc.ServerCall;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
@@ -27,10 +28,12 @@ import io.grpc.reflection.v1.ServerReflectionResponse;
 import io.grpc.stub.ClientCalls;
 import io.grpc.stub.StreamObserver;
 import java.net.ConnectException;
+import java.net.ServerSocket;
 import java.net.Socket;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -99,6 +102,33 @@ class RpcServerTest {
                     call.sendMessage(HealthCheckResponse.getDefaultInstance());
                     call.close(Status.OK, new Metadata());
                 });
+    }
+
+    /** A handler's thread can find its call open just before the event loops terminate. */
+    @Test
+    void discardsAResponseThatRacesWithTheShutdown() {
+        var call = new SynchronizedCall<>(new TerminatedCall());
+
+        assertThatNoException()
+                .isThrownBy(() -> {
+                    call.request(1);
+                    call.sendHeaders(new Metadata());
+                    call.sendMessage(HealthCheckResponse.getDefaultInstance());
+                    call.close(Status.OK, new Metadata());
+                });
+    }
+
+    @Test
+    void portIsFreeWhenCloseReturns() throws Exception {
+        for (int i = 0; i < 50; i++) {
+            RpcServer stopped =
+                    RpcServer.start(ANY, InsecureServerCredentials.create(), List.of(), GRACE);
+            try (ServerSocket successor = new ServerSocket()) {
+                var address = stopped.address().resolve();
+                stopped.close();
+                successor.bind(address);
+            }
+        }
     }
 
     @Test
@@ -321,6 +351,40 @@ class RpcServerTest {
         @Override
         public void onCompleted() {
             ended.complete(null);
+        }
+    }
+
+    /** Behaves like a call that is not yet cancelled, but whose event loop has terminated. */
+    private static final class TerminatedCall
+            extends ServerCall<HealthCheckRequest, HealthCheckResponse> {
+        @Override
+        public void request(int messages) {
+            throw new RejectedExecutionException();
+        }
+
+        @Override
+        public void sendHeaders(Metadata headers) {
+            throw new RejectedExecutionException();
+        }
+
+        @Override
+        public void sendMessage(HealthCheckResponse message) {
+            throw new RejectedExecutionException();
+        }
+
+        @Override
+        public void close(Status status, Metadata trailers) {
+            throw new RejectedExecutionException();
+        }
+
+        @Override
+        public boolean isCancelled() {
+            return false;
+        }
+
+        @Override
+        public MethodDescriptor<HealthCheckRequest, HealthCheckResponse> getMethodDescriptor() {
+            return GatedService.WAIT;
         }
     }
 }
