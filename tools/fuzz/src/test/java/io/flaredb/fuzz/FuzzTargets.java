@@ -22,6 +22,7 @@ import io.flaredb.kv.session.SessionsTarget;
 import io.flaredb.pd.driver.PdMetadataTarget;
 import io.flaredb.raft.snapshot.RaftStateTarget;
 import io.flaredb.raft.snapshot.SnapshotStreamTarget;
+import io.flaredb.server.history.WatchHistoryTarget;
 import io.flaredb.storage.raftlog.rocksdb.RocksLogTarget;
 import io.flaredb.storage.raftlog.segment.SegmentLogTarget;
 import java.nio.file.Path;
@@ -53,6 +54,7 @@ final class FuzzTargets {
         TARGETS.put("raft-state", RaftStateTarget::new);
         TARGETS.put("sessions", directory -> new SessionsTarget());
         TARGETS.put("store-records", directory -> new StoreRecordsTarget());
+        TARGETS.put("watch-history", directory -> new WatchHistoryTarget());
         TARGETS.put("pd-metadata", PdMetadataTarget::new);
         TARGETS.put("pd-log-entry", directory -> new PdLogEntryTarget());
         TARGETS.put("segment-log", SegmentLogTarget::new);
