@@ -132,13 +132,13 @@ public final class FamilyCompactor {
     public boolean compactGarbage(boolean diskFull) throws RocksDBException {
         store.drain();
         long sequence = store.rocks().getLatestSequenceNumber();
-        if (sequence == settledSequence && !diskFull) {
+        List<KeyRange> deleted = store.takeDeletedRanges(family);
+        if (sequence == settledSequence && deleted.isEmpty() && !diskFull) {
             return false;
         }
         long tombstones = property("rocksdb.num-deletes-active-mem-table");
         long added = tombstones >= lastTombstones ? tombstones - lastTombstones : tombstones;
         lastTombstones = tombstones;
-        List<KeyRange> deleted = store.takeDeletedRanges(family);
         boolean burstEnded =
                 tombstones >= MIN_TOMBSTONES && added < tombstones * MAX_GROWTH_AFTER_BURST;
         if ((burstEnded || !deleted.isEmpty()) && fits(0)) {
@@ -150,9 +150,9 @@ public final class FamilyCompactor {
                 estimator.update(layout, memtable(), deleted, diskFull, options::canceled);
         List<SstFile> selected = select(layout, diskFull);
         boolean compacted = compact(selected);
-        if (complete && selected.isEmpty() && added == 0) {
-            settledSequence = sequence;
-        }
+        // A deletion needs a second pass, in case RocksDB replaced a file during its measurement.
+        boolean settled = complete && selected.isEmpty() && added == 0 && deleted.isEmpty();
+        settledSequence = settled ? sequence : -1;
         return compacted || added > 0 || !deleted.isEmpty();
     }
 

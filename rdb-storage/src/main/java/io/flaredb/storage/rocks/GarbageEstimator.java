@@ -51,7 +51,7 @@ final class GarbageEstimator {
     private final Map<String, Measurement> measurements = new HashMap<>();
     private final Set<String> inDeletedRanges = new HashSet<>();
     private Map<String, Double> suspectedEntries = Map.of();
-    private boolean updated;
+    private Set<String> knownFiles = Set.of();
 
     private record Measurement(double suspectedEntries, long garbageBytes) {}
 
@@ -99,11 +99,15 @@ final class GarbageEstimator {
                     || (file.hasRangeTombstones && !measurements.containsKey(file.path))) {
                 inDeletedRanges.add(file.path);
             }
-            if (file.hasRangeTombstones && !updated) { // deleted before a restart
-                below.forEach(older -> inDeletedRanges.add(older.path));
+            if (file.hasRangeTombstones) {
+                // A file is new after a restart, or after a compaction that missed the tombstone.
+                below.stream()
+                        .map(older -> older.path)
+                        .filter(path -> !knownFiles.contains(path))
+                        .forEach(inDeletedRanges::add);
             }
         }
-        updated = true;
+        knownFiles = live;
 
         List<SstFile> due =
                 files.stream()
