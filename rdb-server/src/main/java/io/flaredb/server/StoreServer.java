@@ -436,9 +436,10 @@ public final class StoreServer implements AutoCloseable {
      */
     public GetClusterInfoResponse clusterInfo() {
         GetClusterInfoResponse info = pd.lastLeaderInfo();
-        return info.getClusterId() == node.assignedIdentity().clusterId()
+        long clusterId = node.assignedIdentity().clusterId();
+        return info.getClusterId() == clusterId
                 ? info
-                : GetClusterInfoResponse.getDefaultInstance();
+                : GetClusterInfoResponse.newBuilder().setStoreClusterId(clusterId).build();
     }
 
     /** Returns the gRPC server, to which other components may add services. */

@@ -139,10 +139,13 @@ public final class InitClient {
                 alreadyInitialized = true;
                 throw new CommandException(
                         ExitCode.FAILED,
-                        "the cluster is already initialized: %s belongs to cluster %s"
+                        "the cluster is already initialized: %s belongs to cluster %s%s"
                                 .formatted(
                                         probe.address(),
-                                        Long.toUnsignedString(info.getClusterId())));
+                                        Long.toUnsignedString(info.getClusterId()),
+                                        info.getLeaderId() == 0
+                                                ? "; if its PD data is lost, run 'flaredb recover pd'"
+                                                : ""));
             } else if (target == null) {
                 target = probe.address();
             }

@@ -85,6 +85,22 @@ class NodeCommandsTest {
     }
 
     @Test
+    void healthAndInitNameTheRecoveryAfterThePdDataIsLost() throws Exception {
+        InProcessDaemon node = node("a", a, a);
+        assertSucceeds(init(a, "--replicas=1", "--pd-members=1"));
+        node.close();
+        Files.move(new NodeDirectory(directory.resolve("a")).pd(), directory.resolve("lost"));
+
+        node("a", a, a);
+
+        assertThat(init(a).err()).contains("already initialized", "flaredb recover pd");
+        CliRun health = CliRun.words("health --timeout=2s --endpoints", a);
+        assertThat(health.out() + health.err())
+                .contains("flaredb recover pd")
+                .doesNotContain("init");
+    }
+
+    @Test
     void rejectedInitChangesNothing() throws Exception {
         node("a", a, a + "," + b);
         assertThat(init(a, "--timeout=1s").exitCode()).isEqualTo(5); // b may belong to a cluster

@@ -183,7 +183,7 @@ public final class ClusterInitService extends ClusterInitGrpc.ClusterInitImplBas
         }
         throw failure(
                 Status.ALREADY_EXISTS,
-                "the cluster is already initialized: node %s belongs to cluster %s"
+                "the cluster is already initialized: node %s belongs to cluster %s; if its PD data is lost, run 'flaredb recover pd'"
                         .formatted(
                                 initialized.getAddress(),
                                 Long.toUnsignedString(initialized.getClusterId())));

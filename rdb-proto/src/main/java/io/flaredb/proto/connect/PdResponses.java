@@ -190,10 +190,15 @@ final class PdResponses {
     }
 
     private Throwable uninitialized(String address) {
+        boolean clusterExists =
+                hasCluster()
+                        || infos.values().stream().anyMatch(info -> info.getStoreClusterId() != 0);
         return transport.failure(
                 "placement driver at "
                         + address
-                        + " belongs to no cluster yet; run flaredb init to create one",
+                        + (clusterExists
+                                ? " has no data of the existing cluster; start the PD members, or run 'flaredb recover pd' if a majority of them is lost"
+                                : " belongs to no cluster yet; run flaredb init to create one"),
                 true);
     }
 }
