@@ -72,7 +72,7 @@ final class TlsConnectionGuard {
 
     private TlsConnectionGuard(TlsFiles files, TlsServerCredentials credentials, AuditLog audit) {
         this.files = files;
-        this.credentials = withoutResumption(credentials);
+        this.credentials = NettySslContextServerCredentials.create(serverContext(credentials));
         this.audit = audit;
     }
 
@@ -93,10 +93,10 @@ final class TlsConnectionGuard {
     }
 
     /**
-     * Disables session resumption, for which gRPC has no option. A resumed session would keep the
-     * certificates of its first handshake, even after a rotation.
+     * Returns a context without session resumption, for which gRPC has no option. A resumed session
+     * would keep the certificates of its first handshake, even after a rotation.
      */
-    private static ServerCredentials withoutResumption(TlsServerCredentials tls) {
+    static SslContext serverContext(TlsServerCredentials tls) {
         SslContext context;
         try {
             context =
@@ -119,15 +119,14 @@ final class TlsConnectionGuard {
         if (context.sessionContext() instanceof OpenSslSessionContext sessions) {
             sessions.setSessionCacheEnabled(false);
         }
-        return NettySslContextServerCredentials.create(
-                new DelegatingSslContext(context) {
-                    @Override
-                    protected void initEngine(SSLEngine engine) {
-                        if (engine instanceof ReferenceCountedOpenSslEngine boringSsl) {
-                            SSL.setOptions(boringSsl.sslPointer(), SSL.SSL_OP_NO_TICKET);
-                        }
-                    }
-                });
+        return new DelegatingSslContext(context) {
+            @Override
+            protected void initEngine(SSLEngine engine) {
+                if (engine instanceof ReferenceCountedOpenSslEngine boringSsl) {
+                    SSL.setOptions(boringSsl.sslPointer(), SSL.SSL_OP_NO_TICKET);
+                }
+            }
+        };
     }
 
     /** Starts to guard a connection that the server has just accepted. */

@@ -2,6 +2,7 @@ package io.flaredb.cli.tls;
 
 import com.google.common.base.Throwables;
 import com.google.common.net.InetAddresses;
+import io.flaredb.proto.tls.CertificateRequirements;
 import io.flaredb.proto.tls.TlsFileException;
 import io.flaredb.proto.tls.TlsFiles;
 import io.flaredb.proto.tls.TlsMaterial;
@@ -14,7 +15,6 @@ import java.util.Collection;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Rejects TLS files with which other nodes would reject this one. It runs at startup and before
@@ -25,9 +25,7 @@ import org.jspecify.annotations.Nullable;
 record NodeCertificateCheck(
         Path caFile, Path certificateFile, List<String> hosts, Predicate<X509Certificate> isNode)
         implements Consumer<TlsMaterial> {
-    private static final String SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
-    private static final String CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
-    private static final String ANY_USAGE = "2.5.29.37.0";
+
     private static final int DNS_NAME = 2;
     private static final int IP_ADDRESS = 7;
 
@@ -43,8 +41,8 @@ record NodeCertificateCheck(
                     "is not a node certificate: its subject is '%s'; use one from 'flaredb cert create-node', or list its common name or a DNS name in --tls-node-names"
                             .formatted(leaf.getSubjectX500Principal()));
         }
+        CertificateRequirements.checkServer(certificateFile, leaf);
         try {
-            checkUsage(leaf.getExtendedKeyUsage());
             checkHosts(leaf);
             X509Certificate[] chain = material.chain().toArray(X509Certificate[]::new);
             material.trustManager().checkServerTrusted(chain, TLS_1_3);
@@ -56,16 +54,6 @@ record NodeCertificateCheck(
                                     leaf.getIssuerX500Principal(),
                                     caFile,
                                     Throwables.getRootCause(e).getMessage()));
-        }
-    }
-
-    private void checkUsage(@Nullable List<String> usages) {
-        if (usages != null
-                && !usages.contains(ANY_USAGE)
-                && !usages.containsAll(List.of(SERVER_AUTH, CLIENT_AUTH))) {
-            throw invalid(
-                    "lacks the extended key usage %s; a node needs both serverAuth and clientAuth"
-                            .formatted(usages.contains(SERVER_AUTH) ? "clientAuth" : "serverAuth"));
         }
     }
 

@@ -7,6 +7,7 @@ import io.flaredb.proto.tls.TlsFileException;
 import io.flaredb.proto.tls.TlsFiles;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.TlsHandshakeCheck;
 import io.flaredb.rpc.auth.AccessControl;
 import io.grpc.ChannelCredentials;
 import java.nio.file.Path;
@@ -107,7 +108,12 @@ public final class SecurityOptions {
                         advertised.stream().map(HostAndPort::host).toList(),
                         accessControl::isNode);
         try {
-            files = TlsFiles.load(caFile, certificateFile, keyFile, check);
+            files =
+                    TlsFiles.load(
+                            caFile,
+                            certificateFile,
+                            keyFile,
+                            check.andThen(new TlsHandshakeCheck(certificateFile)));
         } catch (TlsFileException e) {
             throw new CommandException(ExitCode.FAILED, String.valueOf(e.getMessage()));
         }

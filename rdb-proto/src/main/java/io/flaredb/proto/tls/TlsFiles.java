@@ -50,6 +50,17 @@ public final class TlsFiles {
         check.accept(current);
     }
 
+    private TlsFiles(TlsMaterial fixed) {
+        this.paths = List.of();
+        this.check = material -> {};
+        this.current = fixed;
+    }
+
+    /** Returns credentials that always use one version, so that it can be tested before its use. */
+    public static TlsFiles of(TlsMaterial material) {
+        return new TlsFiles(material);
+    }
+
     /**
      * Loads only the trusted CAs, for a client without a certificate.
      *
@@ -205,7 +216,7 @@ public final class TlsFiles {
     }
 
     private List<PemFile> read() {
-        return paths.stream().map(PemFile::read).toList();
+        return paths.isEmpty() ? current.files() : paths.stream().map(PemFile::read).toList();
     }
 
     private void replace(TlsMaterial next) {

@@ -23,6 +23,9 @@ public final class TlsMaterial {
         this.files = files;
         this.authorities = files.get(0).certificates();
         this.chain = files.size() > 1 ? files.get(1).certificates() : List.of();
+        if (!chain.isEmpty()) {
+            CertificateRequirements.checkClient(files.get(1).path(), chain.get(0));
+        }
         this.key = files.size() > 1 ? files.get(2).privateKeyOf(files.get(1)) : null;
         this.trustManager = trustManager(authorities);
     }
