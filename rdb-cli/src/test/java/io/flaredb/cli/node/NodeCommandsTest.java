@@ -1,6 +1,7 @@
 package io.flaredb.cli.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
@@ -98,6 +99,52 @@ class NodeCommandsTest {
         assertThat(health.out() + health.err())
                 .contains("flaredb recover pd")
                 .doesNotContain("init");
+    }
+
+    @Test
+    void healthAndStoresNameTheRecoveryAfterASeparatePdIsWiped() throws Exception {
+        String data = "--data-dir=" + directory.resolve("store");
+        try (InProcessDaemon _ = pd("lost");
+                InProcessDaemon store =
+                        InProcessDaemon.start(
+                                "server",
+                                data,
+                                "--addr=" + b,
+                                "--endpoints=" + a,
+                                "--http-addr=off")) {
+            store.awaitReady();
+        }
+
+        for (String[] flags : new String[][] {{}, {"--join=" + a}}) {
+            try (InProcessDaemon _ = pd("empty" + flags.length, flags)) {
+                await().atMost(InProcessDaemon.DEADLINE)
+                        .untilAsserted(() -> {
+                            CliRun health = CliRun.words("health --timeout=1s --endpoints", a);
+                            assertThat(health.out() + health.err()).contains("flaredb recover pd");
+                            CliRun store =
+                                    CliRun.words(
+                                            "server --join-timeout=1s --http-addr=off",
+                                            data,
+                                            "--addr=" + b,
+                                            "--endpoints=" + a);
+                            assertThat(store.err())
+                                    .contains("flaredb recover pd")
+                                    .doesNotContain("flaredb init");
+                        });
+            }
+        }
+    }
+
+    private InProcessDaemon pd(String name, String... flags) {
+        return InProcessDaemon.launch(
+                Stream.concat(
+                                Stream.of(
+                                        "pd",
+                                        "--data-dir=" + directory.resolve(name),
+                                        "--addr=" + a,
+                                        "--http-addr=off"),
+                                Stream.of(flags))
+                        .toArray(String[]::new));
     }
 
     @Test

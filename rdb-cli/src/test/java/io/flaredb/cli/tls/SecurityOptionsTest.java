@@ -20,6 +20,9 @@ import io.grpc.Status;
 import io.grpc.health.v1.HealthCheckRequest;
 import io.grpc.health.v1.HealthGrpc;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.cert.X509Certificate;
@@ -193,6 +196,27 @@ class SecurityOptionsTest {
                                             .gauge()
                                             .value())
                     .isEqualTo(node.certificate().getNotAfter().toInstant().getEpochSecond());
+        }
+    }
+
+    @Test
+    void describesAConnectionThatClosesDuringTheHandshake() throws Exception {
+        try (ServerSocket listener = new ServerSocket(0, 1, InetAddress.getByName("127.0.0.1"))) {
+            var call =
+                    OneShotCall.start(
+                            new HostAndPort("127.0.0.1", listener.getLocalPort()),
+                            certificates.anonymous(),
+                            HealthGrpc.getCheckMethod(),
+                            HealthCheckRequest.getDefaultInstance(),
+                            InProcessDaemon.DEADLINE);
+            try (Socket socket = listener.accept()) {
+                assertThat(socket.getInputStream().read()).isPositive();
+                socket.shutdownOutput();
+
+                assertThat(call.describeFailure())
+                        .contains("closed during the TLS handshake")
+                        .doesNotContain("Pipeline");
+            }
         }
     }
 

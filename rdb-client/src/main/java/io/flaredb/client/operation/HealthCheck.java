@@ -137,7 +137,8 @@ final class HealthCheck {
         List<String> problems = new ArrayList<>();
         List<String> warnings = new ArrayList<>(unreachableMembers);
         if (listed.isEmpty()) {
-            problems.add("the cluster has no regions yet: it is waiting for its initial stores");
+            problems.add(
+                    "the cluster has no regions yet: it is waiting for its initial stores; if the PD's data was lost, start an empty PD with --join and run 'flaredb recover pd'");
         }
         warnings.addAll(storeWarnings(stores));
         List<RegionInfo> regions = listed.stream().map(this::withProbeResult).toList();

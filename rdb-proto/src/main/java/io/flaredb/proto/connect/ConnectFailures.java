@@ -33,6 +33,13 @@ public final class ConnectFailures {
             }
         }
         TlsFailure tls = TlsFailure.of(status);
-        return tls == null ? null : tls.description();
+        if (tls != null) {
+            return tls.description();
+        }
+        // gRPC appends a dump of Netty's pipeline to this description.
+        return String.valueOf(status.getDescription())
+                        .startsWith("Connection closed while performing TLS negotiation")
+                ? "the connection was closed during the TLS handshake; see the server's log"
+                : null;
     }
 }

@@ -156,7 +156,7 @@ final class PdResponses {
             return all.get(0);
         }
         if (infos.size() == asked.size() && !hasCluster()) {
-            return uninitialized(String.join(",", asked));
+            return uninitialized(String.join(",", asked), clusterId);
         }
         return transport.failure(
                 "found no leader of the placement driver: "
@@ -175,7 +175,7 @@ final class PdResponses {
             return failure == null ? transport.noResponse(address) : failure;
         }
         if (info.getClusterId() == 0) {
-            return uninitialized(address);
+            return uninitialized(address, clusterId);
         }
         if (info.getClusterId() != clusterId) {
             return transport.otherCluster(address, info.getClusterId(), clusterId);
@@ -189,16 +189,17 @@ final class PdResponses {
         return transport.failure("placement driver at " + address + state, true);
     }
 
-    private Throwable uninitialized(String address) {
+    private Throwable uninitialized(String address, long clusterId) {
         boolean clusterExists =
-                hasCluster()
+                clusterId != 0
+                        || hasCluster()
                         || infos.values().stream().anyMatch(info -> info.getStoreClusterId() != 0);
         return transport.failure(
                 "placement driver at "
                         + address
                         + (clusterExists
                                 ? " has no data of the existing cluster; start the PD members, or run 'flaredb recover pd' if a majority of them is lost"
-                                : " belongs to no cluster yet; run flaredb init to create one"),
+                                : " belongs to no cluster yet; run flaredb init to create one, or 'flaredb recover pd' if an existing cluster has lost its PD data"),
                 true);
     }
 }

@@ -392,7 +392,7 @@ public final class GrpcPdClient implements PdClient, AutoCloseable {
                 }
             }
             return PdException.rejected(
-                    "the placement driver at %s belongs to cluster %s, but this store belongs to cluster %s; check the endpoints and the data directory"
+                    "the placement driver at %s belongs to cluster %s, but this store belongs to cluster %s; check the endpoints and the data directory; if the PD's data was lost, start an empty PD with --join and run 'flaredb recover pd'"
                             .formatted(
                                     address,
                                     Long.toUnsignedString(clusterId),
