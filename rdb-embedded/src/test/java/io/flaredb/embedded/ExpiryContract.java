@@ -20,11 +20,13 @@ import io.flaredb.client.VersionedValue;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.lease.LeaseInfo;
+import io.flaredb.client.lease.LeaseSummary;
 import io.flaredb.client.lease.Leases;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -190,6 +192,29 @@ abstract class ExpiryContract {
         assertThat(cas.scan(KeyRange.ALL))
                 .extracting(VersionedEntry::key)
                 .containsExactly(NEIGHBOR);
+    }
+
+    @Test
+    void listsAndRevokesTheLeasesOfAnOwnerInAllRegions() {
+        leases.revokeAll("");
+        List<LeaseId> ids =
+                Stream.generate(() -> leases.grantUnmanaged(HOUR))
+                        .limit(40)
+                        .sorted(Comparator.comparing(LeaseId::toString))
+                        .toList();
+        ONE_PER_REGION.forEach(key -> cas.put(key, VALUE, Expiry.lease(ids.get(0))));
+
+        assertThat(leases.list(null, null, 30)).map(LeaseSummary::id).isEqualTo(ids.subList(0, 30));
+        assertThat(leases.async().list("", ids.get(29), 30).join())
+                .map(LeaseSummary::id)
+                .isEqualTo(ids.subList(30, 40));
+        assertThatThrownBy(() -> leases.list(null, null, 0))
+                .isInstanceOf(InvalidRequestException.class);
+        assertThat(leases.revokeAll("alice")).isZero();
+
+        assertThat(leases.async().revokeAll("").join()).isEqualTo(40);
+        assertThat(leases.list(null, null, 1)).isEmpty();
+        assertThat(cas.count(KeyRange.ALL)).isZero();
     }
 
     @Test

@@ -75,7 +75,7 @@ public final class UserCommand extends CommandGroup {
             name = "delete",
             description = "Delete a user and its tokens.",
             footer =
-                    "%nThe user's certificates are rejected until a user of the same name is created.")
+                    "%nThe user's certificates are rejected until a user of the same name is created. Its leases remain; see 'flaredb lease revoke-all'.")
     static final class DeleteUser extends PolicyChangeCommand {
         @Parameters(index = "0", paramLabel = "USER", description = "The user's name.")
         private String user;

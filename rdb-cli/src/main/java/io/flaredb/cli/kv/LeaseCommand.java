@@ -8,16 +8,20 @@ import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
 import io.flaredb.cli.output.Output;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.LeaseEndedException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.lease.LeaseInfo;
+import io.flaredb.client.lease.LeaseSummary;
 import io.flaredb.client.lease.Leases;
 import java.time.Duration;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -30,7 +34,9 @@ import picocli.CommandLine.Parameters;
         subcommands = {
             LeaseCommand.GrantLease.class,
             LeaseCommand.KeepAlive.class,
+            LeaseCommand.ListLeases.class,
             LeaseCommand.RevokeLease.class,
+            LeaseCommand.RevokeAllLeases.class,
             LeaseCommand.ShowLease.class
         })
 public final class LeaseCommand extends CommandGroup {
@@ -45,6 +51,8 @@ public final class LeaseCommand extends CommandGroup {
             long remainingMs,
             @Nullable String owner,
             List<Bytes> keys) {}
+
+    record LeaseSummaryJson(String id, long ttlMs, long remainingMs, @Nullable String owner) {}
 
     record EndedLeaseJson(boolean found, String id) {}
 
@@ -162,6 +170,80 @@ public final class LeaseCommand extends CommandGroup {
         ExitCode run(Leases leases, LeaseId id, Output output) {
             WriteOutcomeResolver.write(() -> leases.revoke(id));
             return output.acknowledge("revoked");
+        }
+    }
+
+    @Command(
+            name = "list",
+            description =
+                    "List the leases of all users or of one. Only for cluster administrators.")
+    static final class ListLeases extends ClientCommand {
+        private static final int PAGE_LEASES = 10_000;
+
+        @Option(
+                names = "--user",
+                paramLabel = "USER",
+                description = "The owner, which may have been deleted. Default: all users.")
+        private @Nullable String user;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            Leases leases = db.leases();
+            Stream<LeaseSummary> all =
+                    Stream.iterate(
+                                    leases.list(user, null, PAGE_LEASES),
+                                    page -> !page.isEmpty(),
+                                    page ->
+                                            page.size() < PAGE_LEASES
+                                                    ? List.of()
+                                                    : leases.list(
+                                                            user, page.getLast().id(), PAGE_LEASES))
+                            .flatMap(List::stream);
+            Iterator<LeaseSummary> iterator = all.iterator();
+            output.entries(() -> iterator, ListLeases::line, ListLeases::json);
+            return ExitCode.OK;
+        }
+
+        private static String line(LeaseSummary lease) {
+            return "%s\tttl %s\tremaining %s%s"
+                    .formatted(
+                            lease.id(),
+                            ExpiryFormat.seconds(lease.ttl()),
+                            ExpiryFormat.seconds(lease.remaining()),
+                            lease.owner().isEmpty() ? "" : "\towner " + lease.owner());
+        }
+
+        private static LeaseSummaryJson json(LeaseSummary lease) {
+            return new LeaseSummaryJson(
+                    lease.id().toString(),
+                    lease.ttl().toMillis(),
+                    lease.remaining().toMillis(),
+                    lease.owner().isEmpty() ? null : lease.owner());
+        }
+    }
+
+    @Command(
+            name = "revoke-all",
+            description =
+                    "End all leases of a user and delete their keys. Only for cluster administrators.",
+            footer =
+                    "%nPrints the number of revoked leases. The command is safe to repeat after a failure.")
+    static final class RevokeAllLeases extends ClientCommand {
+        @Option(
+                names = "--user",
+                required = true,
+                paramLabel = "USER",
+                description = "The owner, which may have been deleted.")
+        private String user;
+
+        @Override
+        protected ExitCode run(FlareDb db, Output output) {
+            if (user.isEmpty()) { // an unset shell variable must not select the leases without an
+                // owner
+                throw new InvalidRequestException("--user is empty; give the name of a user");
+            }
+            output.count(db.leases().revokeAll(user));
+            return ExitCode.OK;
         }
     }
 

@@ -131,6 +131,31 @@ class UserCommandsTest {
         assertThat(withToken(token, "user whoami").exitCode()).isEqualTo(7);
     }
 
+    @Test
+    void administratorListsAndRevokesTheLeasesOfADeletedUser() throws Exception {
+        listen(ANY_PORT, FREQUENT_HEARTBEATS).join();
+        succeed("user create alice");
+        String token = succeed("user token create alice").strip();
+        String own = succeed("lease grant --ttl 1h").strip();
+        String lease = withToken(token, "lease grant --ttl 1h").out().strip();
+        succeed("cas batch --put attached 0 v --put detached 0 v --lease " + lease);
+        succeed("cas put attached new --expect any");
+        succeed("cas put detached new --expect any --no-ttl");
+        assertThat(withToken(token, "lease list").exitCode()).isEqualTo(7);
+        assertThat(withToken(token, "lease revoke-all --user root").exitCode()).isEqualTo(7);
+        succeed("user delete alice");
+
+        assertThat(succeed("lease list --user alice"))
+                .matches(lease + "\tttl 3600s\tremaining \\S+\towner alice\n");
+        assertThat(asRoot("lease revoke-all --user=").exitCode()).isEqualTo(2);
+        assertThat(succeed("lease revoke-all --user alice")).isEqualTo("1\n");
+
+        assertThat(succeed("lease list -o json"))
+                .contains(own)
+                .endsWith("\"owner\":\"root\"}],\"count\":1}\n");
+        assertThat(succeed("cas scan")).startsWith("detached").hasLineCount(1);
+    }
+
     @ParameterizedTest
     @ValueSource(
             strings = {

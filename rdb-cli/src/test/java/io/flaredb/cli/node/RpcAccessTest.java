@@ -43,6 +43,7 @@ import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeysRequest;
+import io.flaredb.proto.kv.LeaseListRequest;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.RawGetRequest;
@@ -297,6 +298,9 @@ class RpcAccessTest {
         for (int node = 0; node < nodes.size(); node++) {
             Channel alice = connect(node, ca.client("alice").channelCredentials());
             for (KvMethod<?, ?> method : KvMethod.values()) {
+                if (method == KvMethod.LEASE_LIST) {
+                    continue; // only for administrators
+                }
                 String rpc = method.descriptor().getFullMethodName();
                 assertThat(call(alice, rpc, keyRequest(method, "app/b"))).as(rpc).isEqualTo(OK);
                 // A lease is protected by its owner, and not by key permissions.
@@ -336,6 +340,20 @@ class RpcAccessTest {
                     .hasMessageContaining("PERMISSION_DENIED");
             assertThat(guest.leaseKeys(keys).getKeysList()).isEmpty();
             guest.leaseRelease(LeaseReleaseRequest.newBuilder().setLeaseId(id).build());
+
+            var list = LeaseListRequest.newBuilder().setOwner("alice");
+            assertThatThrownBy(() -> alice.leaseList(list.build()))
+                    .hasMessageContaining("PERMISSION_DENIED");
+            var admin =
+                    FlareKvGrpc.newBlockingStub(
+                            connect(node, ca.client("root").channelCredentials()));
+            List<ByteString> listed = new ArrayList<>();
+            do {
+                var page = admin.leaseList(list.build());
+                page.getLeasesList().forEach(lease -> listed.add(lease.getLeaseId()));
+                list.setStartKey(page.getResumeKey());
+            } while (!list.getStartKey().isEmpty());
+            assertThat(listed).contains(id);
 
             assertThat(alice.leaseKeys(keys).getKeysList()).hasSize(1);
             assertThat(alice.leaseGet(get).getLeases(0).getOwner()).isEqualTo("alice");

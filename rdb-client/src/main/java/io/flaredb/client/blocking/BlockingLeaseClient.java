@@ -6,13 +6,16 @@ import io.flaredb.client.lease.AsyncLeases;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.lease.LeaseInfo;
+import io.flaredb.client.lease.LeaseSummary;
 import io.flaredb.client.lease.Leases;
 import io.flaredb.client.spi.WriteOutcomes;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** Implements {@link Leases} by waiting for the futures of {@link AsyncLeases}. Thread-safe. */
 public final class BlockingLeaseClient implements Leases {
@@ -78,6 +81,17 @@ public final class BlockingLeaseClient implements Leases {
     @Override
     public Optional<LeaseInfo> inspect(LeaseId id) {
         return FutureWaiter.read(direct.inspect(id));
+    }
+
+    @Override
+    public List<LeaseSummary> list(@Nullable String owner, @Nullable LeaseId after, int limit) {
+        return FutureWaiter.read(direct.list(owner, after, limit));
+    }
+
+    @Override
+    public long revokeAll(String owner) {
+        return FutureWaiter.write(
+                direct.revokeAll(owner), count -> new WriteOutcome.Written(), executor);
     }
 
     @Override

@@ -2,8 +2,10 @@ package io.flaredb.client.lease;
 
 import io.flaredb.client.AsyncRawKv;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /** The non-blocking form of {@link Leases}. Its futures behave like those of {@link AsyncRawKv}. */
 public interface AsyncLeases {
@@ -24,4 +26,11 @@ public interface AsyncLeases {
 
     /** Reads the state and the keys of a lease. See {@link Leases#inspect}. */
     CompletableFuture<Optional<LeaseInfo>> inspect(LeaseId id);
+
+    /** Lists one page of the live leases. See {@link Leases#list}. */
+    CompletableFuture<List<LeaseSummary>> list(
+            @Nullable String owner, @Nullable LeaseId after, int limit);
+
+    /** Revokes every lease of a user and returns their number. See {@link Leases#revokeAll}. */
+    CompletableFuture<Long> revokeAll(String owner);
 }

@@ -9,7 +9,9 @@ import io.flaredb.client.RawKv;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.WriteOutcome;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Grants, renews and revokes leases. A lease ends when it is revoked or is not renewed within its
@@ -79,6 +81,30 @@ public interface Leases {
 
     /** Returns the state and the keys of a lease, or an empty result if the lease has ended. */
     Optional<LeaseInfo> inspect(LeaseId id);
+
+    /**
+     * Lists live leases in the order of their IDs. Only a cluster administrator may call this
+     * method. The listing is not a snapshot, and each of its requests gets the full timeout.
+     *
+     * @param owner the name of a user, which may have been deleted; empty for the leases that were
+     *     granted without authentication; null for all leases
+     * @param after the last ID of the previous page, or null for the first page
+     * @param limit between 1 and 10,000. Only the last page has fewer leases.
+     */
+    List<LeaseSummary> list(@Nullable String owner, @Nullable LeaseId after, int limit);
+
+    /**
+     * Revokes every lease of a user, like {@link #revoke}. Only a cluster administrator may call
+     * this method. It is not atomic, and may miss a lease that is granted meanwhile. Each
+     * revocation gets the full timeout.
+     *
+     * @param owner the name of a user, which may have been deleted; empty for the leases that were
+     *     granted without authentication
+     * @return the number of leases that this call has ended
+     * @throws OutcomeUnknownException if only some leases may have been revoked; {@code resolve()}
+     *     then revokes the others and returns {@link WriteOutcome.Written}
+     */
+    long revokeAll(String owner);
 
     /** Returns the non-blocking form of this interface. */
     AsyncLeases async();

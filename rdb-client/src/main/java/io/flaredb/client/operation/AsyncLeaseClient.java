@@ -1,28 +1,44 @@
 package io.flaredb.client.operation;
 
+import com.google.common.collect.Lists;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.CorruptionException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.concurrent.Futures;
 import io.flaredb.client.keepalive.LeaseRenewer;
 import io.flaredb.client.lease.AsyncLeases;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import io.flaredb.client.lease.LeaseInfo;
+import io.flaredb.client.lease.LeaseSummary;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.client.spi.ExpiryMapper;
 import io.flaredb.client.spi.KvSender;
 import io.flaredb.proto.kv.LeaseGrantResponse;
 import io.flaredb.proto.kv.LeaseStatus;
+import io.flaredb.proto.kv.ListedLease;
 import java.security.SecureRandom;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** Implements the lease operations for both remote and embedded backends. Thread-safe. */
 public final class AsyncLeaseClient implements AsyncLeases {
+    /** Small, because each revocation sends a request to every region. */
+    private static final int CONCURRENT_REVOCATIONS = 16;
+
     private final KvSender kv;
     private final OperationRunner runner;
     private final LeaseRenewer renewer;
@@ -189,5 +205,115 @@ public final class AsyncLeaseClient implements AsyncLeases {
                 Duration.ofMillis(status.getRemainingMs()),
                 status.getOwner(),
                 keys);
+    }
+
+    @Override
+    public CompletableFuture<List<LeaseSummary>> list(
+            @Nullable String owner, @Nullable LeaseId after, int limit) {
+        return runner.start(deadline -> {
+            if (limit < 1 || limit > SizeLimits.MAX_BATCH_ENTRIES) {
+                throw new InvalidRequestException(
+                        "limit is %d; it must be between 1 and %d"
+                                .formatted(limit, SizeLimits.MAX_BATCH_ENTRIES));
+            }
+            return ScanPager.all(
+                            (range, unusedLimit, first) ->
+                                    new LeaseRequests(kv, first.renewed()).listPage(owner, range),
+                            idsAfter(after),
+                            limit,
+                            deadline)
+                    .thenApply(leases ->
+                            leases.stream().limit(limit).map(AsyncLeaseClient::toSummary).toList());
+        });
+    }
+
+    private static KeyRange idsAfter(@Nullable LeaseId id) {
+        if (id == null) {
+            return KeyRange.ALL;
+        }
+        byte[] successor = Arrays.copyOf(id.bytes().unsafeArray(), ExpiryLimits.LEASE_ID_BYTES + 1);
+        return new KeyRange(Bytes.wrap(successor), Bytes.EMPTY);
+    }
+
+    private static LeaseSummary toSummary(ListedLease lease) {
+        LeaseStatus status = lease.getStatus();
+        return new LeaseSummary(
+                ExpiryMapper.toLeaseId(lease.getLeaseId()),
+                Duration.ofMillis(status.getTtlMs()),
+                Duration.ofMillis(status.getRemainingMs()),
+                status.getOwner());
+    }
+
+    @Override
+    public CompletableFuture<Long> revokeAll(String owner) {
+        return runner.start(deadline ->
+                new OwnerRevocation(Objects.requireNonNull(owner, "owner"), deadline).run());
+    }
+
+    /** Revokes the leases of one owner, holding one page of them at a time. */
+    private final class OwnerRevocation {
+        private final String owner;
+        private final Deadline deadline;
+        private final AtomicLong revoked = new AtomicLong();
+        private volatile boolean mayHaveRevoked;
+
+        OwnerRevocation(String owner, Deadline deadline) {
+            this.owner = owner;
+            this.deadline = deadline;
+        }
+
+        CompletableFuture<Long> run() {
+            return ScanPager.all(
+                            (range, unusedLimit, unusedDeadline) ->
+                                    requests().listPage(owner, range).thenCompose(this::revokePage),
+                            KeyRange.ALL,
+                            Long.MAX_VALUE,
+                            deadline)
+                    .thenApply(none -> revoked.get())
+                    .exceptionallyCompose(error ->
+                            CompletableFuture.failedFuture(failure(Futures.unwrap(error))));
+        }
+
+        /** Returns the page without its entries. */
+        private CompletableFuture<Page<ListedLease>> revokePage(Page<ListedLease> page) {
+            CompletableFuture<Void> done = CompletableFuture.allOf();
+            for (List<ListedLease> batch :
+                    Lists.partition(page.entries(), CONCURRENT_REVOCATIONS)) {
+                done =
+                        done.thenCompose(previous ->
+                                CompletableFuture.allOf(
+                                        batch.stream()
+                                                .map(this::revokeOne)
+                                                .toArray(CompletableFuture<?>[]::new)));
+            }
+            return done.thenApply(last -> new Page<>(List.of(), page.remaining()));
+        }
+
+        private CompletableFuture<Void> revokeOne(ListedLease lease) {
+            LeaseId id = ExpiryMapper.toLeaseId(lease.getLeaseId());
+            mayHaveRevoked = true;
+            return requests()
+                    .revoke(id.bytes())
+                    .thenAccept(response -> {
+                        renewer.onEnded(id);
+                        if (!response.hasLeaseEnded()) {
+                            revoked.incrementAndGet();
+                        }
+                    });
+        }
+
+        private Throwable failure(Throwable cause) {
+            return mayHaveRevoked
+                    ? new OutcomeUnknownException(
+                            "some leases of user \"%s\" may remain; repeat the revocation: %s"
+                                    .formatted(owner, cause.getMessage()),
+                            cause,
+                            () -> run().thenApply(count -> new WriteOutcome.Written()))
+                    : cause;
+        }
+
+        private LeaseRequests requests() {
+            return new LeaseRequests(kv, deadline.renewed());
+        }
     }
 }

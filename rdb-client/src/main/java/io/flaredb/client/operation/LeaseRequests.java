@@ -23,10 +23,12 @@ import io.flaredb.proto.kv.LeaseGrantResponse;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveResponse;
 import io.flaredb.proto.kv.LeaseKeysRequest;
+import io.flaredb.proto.kv.LeaseListRequest;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.LeaseRevokeResponse;
 import io.flaredb.proto.kv.LeaseStatus;
+import io.flaredb.proto.kv.ListedLease;
 import io.flaredb.proto.kv.RegionContext;
 import java.util.HashMap;
 import java.util.List;
@@ -36,6 +38,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sends validated lease requests to their regions and combines the responses. The Java API and the
@@ -188,6 +191,29 @@ public final class LeaseRequests {
                 response ->
                         new ScanPager.Chunk<Bytes>(
                                 List.of(), response.hasResumeKey(), response.getResumeKey()),
+                deadline);
+    }
+
+    /** Reads the first page of the leases with IDs in a range. A null owner selects all leases. */
+    public CompletableFuture<Page<ListedLease>> listPage(@Nullable String owner, KeyRange range) {
+        return ScanPager.readPage(
+                kv,
+                KvMethod.LEASE_LIST,
+                range,
+                false,
+                (context, part) -> {
+                    var request =
+                            LeaseListRequest.newBuilder()
+                                    .setContext(context)
+                                    .setStartKey(toProto(part.startInclusive()))
+                                    .setEndKey(toProto(part.endExclusive()));
+                    return (owner == null ? request : request.setOwner(owner)).build();
+                },
+                response ->
+                        new ScanPager.Chunk<>(
+                                response.getLeasesList(),
+                                response.hasResumeKey(),
+                                response.getResumeKey()),
                 deadline);
     }
 

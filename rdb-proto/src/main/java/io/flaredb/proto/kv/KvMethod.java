@@ -255,6 +255,14 @@ public final class KvMethod<Q, R> {
                     LeaseGetResponse::hasRegionError,
                     LeaseGetResponse::getRegionError);
 
+    public static final KvMethod<LeaseListRequest, LeaseListResponse> LEASE_LIST =
+            define(
+                    Kind.READ,
+                    FlareKvGrpc.getLeaseListMethod(),
+                    LeaseListRequest::getContext,
+                    LeaseListResponse::hasRegionError,
+                    LeaseListResponse::getRegionError);
+
     public static final KvMethod<LeaseKeysRequest, LeaseKeysResponse> LEASE_KEYS =
             define(
                     Kind.READ,

@@ -18,6 +18,8 @@ import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveResponse;
 import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.LeaseKeysResponse;
+import io.flaredb.proto.kv.LeaseListRequest;
+import io.flaredb.proto.kv.LeaseListResponse;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseReleaseResponse;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
@@ -74,6 +76,19 @@ record ForwardedLeaseRequest(LeaseRequests requests, PageAllowance allowance) {
         KeyRange range = new KeyRange(toBytes(request.getStartKey()), toBytes(request.getEndKey()));
         return requests.release(toBytes(request.getLeaseId()), range)
                 .thenApply(_ -> LeaseReleaseResponse.getDefaultInstance());
+    }
+
+    CompletableFuture<LeaseListResponse> list(LeaseListRequest request) {
+        KeyRange range = new KeyRange(toBytes(request.getStartKey()), toBytes(request.getEndKey()));
+        return requests.listPage(request.hasOwner() ? request.getOwner() : null, range)
+                .thenApply(page -> {
+                    var response = LeaseListResponse.newBuilder().addAllLeases(page.entries());
+                    KeyRange remaining = page.remaining();
+                    if (remaining != null) {
+                        response.setResumeKey(toProto(remaining.startInclusive()));
+                    }
+                    return response.build();
+                });
     }
 
     CompletableFuture<LeaseKeysResponse> keys(LeaseKeysRequest request) {

@@ -38,6 +38,7 @@ import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeysRequest;
+import io.flaredb.proto.kv.LeaseListRequest;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.RawBatchGetRequest;
@@ -105,6 +106,7 @@ record ForwardedRequest(KvSender kv, Deadline deadline, PageAllowance allowance)
                     case LeaseKeepAliveRequest keepAlive -> leases().keepAlive(keepAlive);
                     case LeaseRevokeRequest revoke -> leases().revoke(revoke);
                     case LeaseGetRequest get -> leases().get(get);
+                    case LeaseListRequest list -> leases().list(list);
                     case LeaseKeysRequest keys -> leases().keys(keys);
                     case LeaseReleaseRequest release -> leases().release(release);
                     case ResolveWriteRequest resolve -> resolve(resolve);

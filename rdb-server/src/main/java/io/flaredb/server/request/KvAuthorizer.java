@@ -91,6 +91,32 @@ final class KvAuthorizer {
                                         caller, HexFormat.of().formatHex(leaseId.unsafeArray()))));
     }
 
+    /**
+     * Checks that the caller is a cluster administrator.
+     *
+     * @throws RequestDeniedException if it is not
+     */
+    void requireClusterAdmin(KvMethod<?, ?> method, CallerIdentity caller) {
+        if (!privilegesOf(method, caller).isClusterAdmin()) {
+            throw deny(
+                    method,
+                    caller,
+                    Status.PERMISSION_DENIED.withDescription(
+                            "%s is not a cluster administrator; %s needs the admin permission on all keys"
+                                    .formatted(caller, method.name())));
+        }
+    }
+
+    /**
+     * Records a cluster administrator's completed request. Does nothing unless the caller is a
+     * user.
+     */
+    void audit(KvMethod<?, ?> method, CallerIdentity caller, String arguments) {
+        if (!caller.userName().isEmpty()) {
+            access.audit().finished(caller, method.name(), arguments, Status.OK);
+        }
+    }
+
     private static boolean revealsStoredData(DedupResult result) {
         return !(result instanceof DedupResult.Fenced)
                 && switch (ResponseMapper.resultOf(result)) {

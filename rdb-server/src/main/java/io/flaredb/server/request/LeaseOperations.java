@@ -19,6 +19,8 @@ import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveResponse;
 import io.flaredb.proto.kv.LeaseKeysRequest;
 import io.flaredb.proto.kv.LeaseKeysResponse;
+import io.flaredb.proto.kv.LeaseListRequest;
+import io.flaredb.proto.kv.LeaseListResponse;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseReleaseResponse;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
@@ -31,6 +33,7 @@ import io.flaredb.rpc.version.ClusterFeature;
 import io.flaredb.server.lease.LeaseMonitor;
 import io.flaredb.storage.engine.StorageEngine;
 import java.nio.ByteBuffer;
+import java.util.HexFormat;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -46,6 +49,9 @@ final class LeaseOperations {
 
     /** The approximate heap size of each lease ID in a request. */
     private static final int ID_HEAP_BYTES = 64;
+
+    /** The number of leases that one request of a listing examines. */
+    private static final int LIST_PAGE_LEASES = 1_000;
 
     private final StorageEngine engine;
     private final KvAuthorizer authorizer;
@@ -63,6 +69,7 @@ final class LeaseOperations {
         table.register(KvMethod.LEASE_KEEP_ALIVE, feature, this::keepAlive);
         table.register(KvMethod.LEASE_REVOKE, feature, this::revoke);
         table.register(KvMethod.LEASE_GET, feature, this::get);
+        table.register(KvMethod.LEASE_LIST, feature, this::list);
         table.register(KvMethod.LEASE_KEYS, feature, this::keys);
         table.register(KvMethod.LEASE_RELEASE, feature, (request, _) -> release(request));
     }
@@ -114,13 +121,24 @@ final class LeaseOperations {
     private KvOperation<LeaseRevokeResponse> revoke(
             LeaseRevokeRequest request, CallerIdentity caller) {
         KvMethod<?, ?> method = KvMethod.LEASE_REVOKE;
+        String requester = requester(method, caller);
         Bytes leaseId = leaseId(request.getLeaseId());
         return new KvOperation.Write<>(
                 KeyAccess.WRITE,
                 scopeOf(List.of(leaseId)),
-                new Command.RevokeLease(leaseId, requester(method, caller)),
+                new Command.RevokeLease(leaseId, requester),
                 request.getRequestId(),
-                (result, _) -> ResponseMapper.leaseRevoke(permitted(method, caller, result)));
+                (result, _) -> {
+                    LeaseRevokeResponse response =
+                            ResponseMapper.leaseRevoke(permitted(method, caller, result));
+                    if (requester == null && !response.hasLeaseEnded()) {
+                        authorizer.audit(
+                                method,
+                                caller,
+                                "lease_id=" + HexFormat.of().formatHex(leaseId.unsafeArray()));
+                    }
+                    return response;
+                });
     }
 
     private KvOperation<LeaseGetResponse> get(LeaseGetRequest request, CallerIdentity caller) {
@@ -141,6 +159,29 @@ final class LeaseOperations {
                         response.addLeases(ResponseMapper.leaseStatus(lease, region.clock()));
                     }
                     return response.build();
+                });
+    }
+
+    /** Only for administrators, because a resume key is the ID of any user's lease. */
+    private KvOperation<LeaseListResponse> list(LeaseListRequest request, CallerIdentity caller) {
+        authorizer.requireClusterAdmin(KvMethod.LEASE_LIST, caller);
+        KeyRange range = KvRequestValidator.range(request.getStartKey(), request.getEndKey());
+        String owner = request.hasOwner() ? request.getOwner() : null;
+        return new KvOperation.Read<>(
+                scopeOf(range),
+                request.getSerializedSize(),
+                null,
+                region -> {
+                    var page =
+                            engine.scanLeases(
+                                    range.intersect(region.range()),
+                                    LIST_PAGE_LEASES,
+                                    Integer.MAX_VALUE);
+                    authorizer.audit(
+                            KvMethod.LEASE_LIST,
+                            caller,
+                            owner == null ? "" : "owner=\"" + owner + '"');
+                    return ResponseMapper.leaseList(page, owner, region.clock());
                 });
     }
 

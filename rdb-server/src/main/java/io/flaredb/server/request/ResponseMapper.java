@@ -23,6 +23,7 @@ import io.flaredb.proto.kv.LeaseEnded;
 import io.flaredb.proto.kv.LeaseGrantResponse;
 import io.flaredb.proto.kv.LeaseKeepAliveResponse;
 import io.flaredb.proto.kv.LeaseKeysResponse;
+import io.flaredb.proto.kv.LeaseListResponse;
 import io.flaredb.proto.kv.LeaseRevokeResponse;
 import io.flaredb.proto.kv.LeaseStatus;
 import io.flaredb.proto.kv.NotAnInteger;
@@ -246,6 +247,24 @@ final class ResponseMapper {
                                         lease.deadline().remainingMillis(clock.nowMillis())))
                         .setOwner(lease.owner())
                         .build();
+    }
+
+    /** Converts the stored leases of one owner, or all of them if the owner is null. */
+    static LeaseListResponse leaseList(
+            ScanPage<RawEntry> page, @Nullable String owner, RegionClock clock) {
+        var response = LeaseListResponse.newBuilder();
+        for (RawEntry entry : page.entries()) {
+            LeaseRecord lease = LeaseRecord.decode(entry.value());
+            if (owner == null || owner.equals(lease.owner())) {
+                response.addLeasesBuilder()
+                        .setLeaseId(wrap(entry.key()))
+                        .setStatus(leaseStatus(lease, clock));
+            }
+        }
+        if (page.resumeKey() != null) {
+            response.setResumeKey(wrap(page.resumeKey()));
+        }
+        return response.build();
     }
 
     static LeaseKeysResponse leaseKeys(ScanPage<Bytes> page) {

@@ -13,9 +13,11 @@ import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGrantRequest;
 import io.flaredb.proto.kv.LeaseKeepAliveRequest;
 import io.flaredb.proto.kv.LeaseKeysRequest;
+import io.flaredb.proto.kv.LeaseListRequest;
 import io.flaredb.proto.kv.LeaseReleaseRequest;
 import io.flaredb.proto.kv.LeaseRevokeRequest;
 import io.flaredb.proto.kv.LeaseRevokeResponse;
+import io.flaredb.proto.kv.ListedLease;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.kv.ResolveWriteRequest;
@@ -33,6 +35,8 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -183,6 +187,37 @@ class LeaseAccessTest {
                     .as(event)
                     .isOne();
         }
+    }
+
+    @Test
+    void listingExaminesABoundedNumberOfLeasesPerRequest() {
+        node.clusterVersion().raiseTo(ClusterVersion.LATEST);
+        var grant =
+                grantRequest()
+                        .clearRequestId()
+                        .setIdPrefix(ByteString.copyFromUtf8("prefix-0"))
+                        .build();
+        for (int batch = 0; batch < 10; batch++) {
+            Stream.generate(() ->
+                            DirectCalls.execute(
+                                    node,
+                                    KvMethod.LEASE_GRANT,
+                                    grant,
+                                    () -> CallerIdentity.user("bob")))
+                    .limit(100)
+                    .toList()
+                    .forEach(CompletableFuture::join);
+        }
+        ByteString lease = grantToAlice();
+        var list = LeaseListRequest.newBuilder().setContext(context).setOwner("alice");
+
+        var first = call("root", KvMethod.LEASE_LIST, list.build());
+        var second =
+                call("root", KvMethod.LEASE_LIST, list.setStartKey(first.getResumeKey()).build());
+
+        assertThat(first.getLeasesList()).isEmpty();
+        assertThat(second.getLeasesList()).map(ListedLease::getLeaseId).containsExactly(lease);
+        assertThat(second.hasResumeKey()).isFalse();
     }
 
     @Test
