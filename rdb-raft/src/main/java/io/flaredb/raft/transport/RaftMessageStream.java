@@ -11,6 +11,8 @@ import io.flaredb.shaded.jraft.error.RemotingException;
 import io.flaredb.shaded.jraft.rpc.InvokeCallback;
 import io.grpc.stub.ClientCallStreamObserver;
 import io.grpc.stub.StreamObserver;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
@@ -18,6 +20,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -50,6 +53,7 @@ final class RaftMessageStream {
     private final ReachabilityLog reachability;
     private final BatchingExecutor batcher = new BatchingExecutor();
     private final Map<Long, Call> calls = new ConcurrentHashMap<>();
+    private final List<Stream> draining = new ArrayList<>(); // guarded by this
     private final AtomicLong bytesInFlight = new AtomicLong();
     private volatile boolean lowDiskSpace;
     private volatile long lowDiskSpaceNanos; // when low disk space was last reported
@@ -129,6 +133,10 @@ final class RaftMessageStream {
         synchronized (this) { // progress reports rely on the frames being in the order of their IDs
             id = ++lastCallId;
             calls.put(id, call);
+            if (!stream.awaitsResponse) {
+                stream.awaitsResponse = true;
+                stream.awaitsSinceNanos = System.nanoTime();
+            }
             mustFlush = stream.sender().enqueue(frame.setCall(id).build());
         }
         if (mustFlush) {
@@ -158,6 +166,36 @@ final class RaftMessageStream {
                 fail(id, new InvokeTimeoutException(name + ": the request timed out"));
             }
         });
+        cancelDraining(stream -> calls.values().stream().noneMatch(call -> call.stream == stream));
+    }
+
+    private synchronized void cancelDraining(Predicate<Stream> condition) {
+        List<Stream> ended = draining.stream().filter(condition).toList();
+        draining.removeAll(ended);
+        ended.forEach(Stream::cancel);
+    }
+
+    /**
+     * Returns the age of the first request since the stream's last response, or 0 if there is none.
+     */
+    synchronized long silenceNanos(long nowNanos) {
+        return current != null && current.failure == null && current.awaitsResponse
+                ? nowNanos - current.awaitsSinceNanos
+                : 0;
+    }
+
+    boolean isIdle() {
+        return calls.isEmpty();
+    }
+
+    /**
+     * Sends further calls on a new stream. The old stream is cancelled when its calls have ended.
+     */
+    synchronized void drain() {
+        if (current != null) {
+            draining.add(current);
+            current = null;
+        }
     }
 
     /** Cancels the stream, which discards its unsent requests and fails its pending calls. */
@@ -165,13 +203,13 @@ final class RaftMessageStream {
         if (current != null) {
             Stream stalled = current;
             current = null;
-            stalled.sender().end();
             stalled.cancel();
         }
     }
 
     /** Closes the stream and fails its pending calls. */
     synchronized void close() {
+        cancelDraining(_ -> true);
         if (current != null) {
             current.sender().end();
             current.close();
@@ -236,6 +274,8 @@ final class RaftMessageStream {
         private volatile @Nullable StreamObserver<Frames> requests;
         private volatile @Nullable Throwable failure;
         private volatile long lastReceivedNanos = System.nanoTime();
+        private volatile boolean awaitsResponse;
+        private long awaitsSinceNanos; // guarded by the enclosing instance
 
         // From the last progress report.
         private volatile long lastProgressNanos = lastReceivedNanos;
@@ -267,6 +307,7 @@ final class RaftMessageStream {
         }
 
         void cancel() {
+            sender().end();
             terminate(new InvokeTimeoutException(name + ": the stream has stalled"));
             if (requests instanceof ClientCallStreamObserver<Frames> call) {
                 call.cancel("the stream has stalled", null);
@@ -276,6 +317,7 @@ final class RaftMessageStream {
         @Override
         public void onNext(Frames responses) {
             lastReceivedNanos = System.nanoTime();
+            awaitsResponse = false;
             batcher.dispatch(() -> responses.getFramesList().forEach(this::onFrame));
         }
 

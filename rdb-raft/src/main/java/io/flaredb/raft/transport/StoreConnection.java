@@ -42,6 +42,11 @@ final class StoreConnection {
     /** A broken connection is kept at least this long, because its replacement may fail too. */
     private static final long MIN_LIFETIME_NANOS = TimeUnit.SECONDS.toNanos(1);
 
+    /**
+     * An established control connection is replaced if its requests get no response for this long.
+     */
+    private static final long MAX_SILENCE_NANOS = TimeUnit.SECONDS.toNanos(2);
+
     private final HostAndPort address;
     private final ManagedChannel controlChannel;
     private final ManagedChannel entriesChannel;
@@ -52,6 +57,7 @@ final class StoreConnection {
     private final long createdNanos = System.nanoTime();
     private final AtomicLong lastReconnectNanos = new AtomicLong(System.nanoTime());
     private volatile boolean broken;
+    private long readySinceNanos = createdNanos; // of the control channel; only for expireCalls
 
     StoreConnection(
             String server,
@@ -106,6 +112,27 @@ final class StoreConnection {
     void expireCalls(long nowNanos) {
         entries.expireCalls(nowNanos, this::reconnectEntries);
         heartbeats.expireCalls(nowNanos, () -> {});
+        if (controlChannel.getState(false) != ConnectivityState.READY) {
+            readySinceNanos = nowNanos; // a slow handshake must not count as silence
+        } else if (nowNanos - readySinceNanos > MAX_SILENCE_NANOS
+                && heartbeats.silenceNanos(nowNanos) > MAX_SILENCE_NANOS) {
+            reconnectAfterSilence();
+        }
+    }
+
+    /**
+     * Replaces the connections to a silent store. TCP doubles its retransmission delay during a
+     * partition, so an old connection can stay silent for as long again after the partition has
+     * healed. That includes an idle connection, because of its keepalive pings.
+     *
+     * <p>The store may only be slow, so pending calls and snapshot transfers continue.
+     */
+    private void reconnectAfterSilence() {
+        if (entries.isIdle()) {
+            reconnectEntries();
+        }
+        controlChannel.enterIdle();
+        heartbeats.drain();
     }
 
     /**

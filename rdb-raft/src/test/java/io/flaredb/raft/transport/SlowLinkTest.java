@@ -2,6 +2,7 @@ package io.flaredb.raft.transport;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
@@ -203,5 +204,22 @@ class SlowLinkTest {
 
         assertThatThrownBy(stalled::get).hasCauseInstanceOf(InvokeTimeoutException.class);
         send(append(1), LONG_TIMEOUT_MILLIS).get();
+    }
+
+    @Test
+    void replacesSilentConnectionsWithoutFailingPendingCalls() throws Exception {
+        send(append(1), LONG_TIMEOUT_MILLIS).get(); // connects
+        exchangeControlMessages();
+        link.suspendConnections();
+        CompletableFuture<Void> pending = send(HEARTBEAT, 3 * LONG_TIMEOUT_MILLIS);
+
+        await().atMost(Duration.ofMillis(LONG_TIMEOUT_MILLIS))
+                .untilAsserted(() ->
+                        assertThat(send(HEARTBEAT, 500)).succeedsWithin(Duration.ofSeconds(1)));
+        send(append(1), LONG_TIMEOUT_MILLIS).get();
+
+        assertThat(pending).isNotDone();
+        link.resumeConnections();
+        pending.get();
     }
 }

@@ -5,6 +5,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
@@ -14,6 +15,8 @@ final class ThrottlingProxy implements AutoCloseable {
     private final ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
     private final List<Socket> sockets = new CopyOnWriteArrayList<>();
     private final long bytesPerSecond;
+    private final CompletableFuture<Void> resumed = new CompletableFuture<>();
+    private volatile List<Socket> suspended = List.of();
 
     /** Each direction of a connection stalls permanently after this many bytes. */
     volatile long stallAfterBytes = Long.MAX_VALUE;
@@ -33,6 +36,16 @@ final class ThrottlingProxy implements AutoCloseable {
         });
     }
 
+    /** Holds back the data of the existing connections. New connections work. */
+    void suspendConnections() {
+        suspended = List.copyOf(sockets);
+    }
+
+    /** Ends the suspension permanently. */
+    void resumeConnections() {
+        resumed.complete(null);
+    }
+
     int port() {
         return listener.getLocalPort();
     }
@@ -42,6 +55,9 @@ final class ThrottlingProxy implements AutoCloseable {
         byte[] buffer = new byte[16 * 1024];
         for (long total = 0; total < stallAfterBytes; ) {
             int count = from.getInputStream().read(buffer);
+            if (suspended.contains(from)) {
+                resumed.join();
+            }
             if (count < 0) {
                 to.shutdownOutput();
                 return;
@@ -71,6 +87,7 @@ final class ThrottlingProxy implements AutoCloseable {
 
     @Override
     public void close() throws IOException {
+        resumeConnections();
         listener.close();
         for (Socket socket : sockets) {
             socket.close();
