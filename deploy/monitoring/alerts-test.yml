@@ -52,6 +52,10 @@ tests:
         values: 0+100x30
       - series: 'flaredb_connections_rejected_total{job="flaredb",instance="db1"}'
         values: 7+0x30
+      - series: 'flaredb_server_unreachable{job="flaredb",instance="db1"}'
+        values: 0+0x30
+      - series: 'flaredb_clock_skew_seconds{job="flaredb",instance="db1"}'
+        values: -1+0x30
       - series: 'flaredb_tso_ahead_seconds{job="flaredb",instance="db1"}'
         values: 3+0x30
       - series: 'flaredb_disk_writable{job="flaredb",instance="db1"}'
@@ -126,6 +130,10 @@ tests:
         values: 0+100x30
       - series: 'flaredb_connections_rejected_total{job="flaredb",instance="db1"}'
         values: 0+1x30
+      - series: 'flaredb_server_unreachable{job="flaredb",instance="db1"}'
+        values: 1+0x30
+      - series: 'flaredb_clock_skew_seconds{job="flaredb",instance="db1"}'
+        values: -60+0x30
       - series: 'flaredb_tso_ahead_seconds{job="flaredb",instance="db1"}'
         values: 60+0x30
       - series: 'flaredb_disk_writable{job="flaredb",instance="db1"}'
@@ -164,6 +172,8 @@ tests:
           - {labels: '{alertname="FlareDbOverloaded"}', value: 1}
           - {labels: '{alertname="FlareDbRequestsSlow"}', value: 1}
           - {labels: '{alertname="FlareDbConnectionsRejected"}', value: 1}
+          - {labels: '{alertname="FlareDbServerUnreachable"}', value: 1}
+          - {labels: '{alertname="FlareDbClockSkew"}', value: 1}
           - {labels: '{alertname="FlareDbTimestampsAhead"}', value: 1}
           - {labels: '{alertname="FlareDbDiskNotWritable"}', value: 1}
           - {labels: '{alertname="FlareDbDiskSpaceLow"}', value: 1}

@@ -122,6 +122,24 @@ groups:
           summary: '{{ $labels.instance }} rejects connections'
           description: Close unused clients, or raise ulimit -n and --max-connections.
 
+      - alert: FlareDbServerUnreachable
+        expr: flaredb_server_unreachable == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Other servers cannot connect to {{ $labels.address }}
+          description: Check its firewall and its advertised address.
+
+      - alert: FlareDbClockSkew
+        expr: abs(flaredb_clock_skew_seconds) > 5
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The clock of {{ $labels.instance }} differs from the majority by {{ $value | humanizeDuration }}
+          description: Correct the clock. The server avoids leadership until then.
+
       - alert: FlareDbTimestampsAhead
         expr: max without (instance) (flaredb_tso_ahead_seconds) > 30
         for: 5m

@@ -1,8 +1,10 @@
 package io.flaredb.rpc;
 
 import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.monitor.ClusterClock;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.ReadinessRegistry;
+import io.flaredb.rpc.monitor.ServerCondition;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.InsecureServerCredentials;
@@ -23,6 +25,7 @@ import java.util.Set;
  * @param connectionLimits bound the connections that the server accepts
  * @param accessControl authenticates and authorizes callers; it is enabled if the port has TLS
  * @param readiness receives the server's readiness check
+ * @param condition whether the server is reachable and has the right time
  */
 public record ServerEnvironment(
         TimeSource clock,
@@ -31,7 +34,8 @@ public record ServerEnvironment(
         ChannelCredentials channelCredentials,
         ConnectionLimits connectionLimits,
         AccessControl accessControl,
-        ReadinessRegistry readiness) {
+        ReadinessRegistry readiness,
+        ServerCondition condition) {
     /** A registry that turns metrics off. Hot paths compare with it and skip their timing. */
     public static final MeterRegistry NO_METRICS = new CompositeMeterRegistry();
 
@@ -44,7 +48,8 @@ public record ServerEnvironment(
                     InsecureChannelCredentials.create(),
                     ConnectionLimits.DEFAULT,
                     AccessControl.DISABLED,
-                    ReadinessRegistry.NONE);
+                    ReadinessRegistry.NONE,
+                    ServerCondition.UNMONITORED);
 
     /** Enables access control if the port has TLS, so that TLS alone never exposes the data. */
     public ServerEnvironment {
@@ -62,7 +67,8 @@ public record ServerEnvironment(
                 channelCredentials,
                 connectionLimits,
                 accessControl,
-                readiness);
+                readiness,
+                condition);
     }
 
     public ServerEnvironment withMeterRegistry(MeterRegistry value) {
@@ -73,12 +79,20 @@ public record ServerEnvironment(
                 channelCredentials,
                 connectionLimits,
                 accessControl,
-                readiness);
+                readiness,
+                condition);
     }
 
     public ServerEnvironment withCredentials(ServerCredentials server, ChannelCredentials channel) {
         return new ServerEnvironment(
-                clock, meterRegistry, server, channel, connectionLimits, accessControl, readiness);
+                clock,
+                meterRegistry,
+                server,
+                channel,
+                connectionLimits,
+                accessControl,
+                readiness,
+                condition);
     }
 
     public ServerEnvironment withConnectionLimits(ConnectionLimits value) {
@@ -89,7 +103,8 @@ public record ServerEnvironment(
                 channelCredentials,
                 value,
                 accessControl,
-                readiness);
+                readiness,
+                condition);
     }
 
     public ServerEnvironment withAccessControl(AccessControl value) {
@@ -100,7 +115,8 @@ public record ServerEnvironment(
                 channelCredentials,
                 connectionLimits,
                 value,
-                readiness);
+                readiness,
+                condition);
     }
 
     public ServerEnvironment withReadiness(ReadinessRegistry value) {
@@ -111,7 +127,24 @@ public record ServerEnvironment(
                 channelCredentials,
                 connectionLimits,
                 accessControl,
-                value);
+                value,
+                condition);
+    }
+
+    /**
+     * Makes the server ping the other servers, and use the time on which they agree. The result
+     * must be used for only one port.
+     */
+    public ServerEnvironment withPeerMonitoring(ClusterClock value) {
+        return new ServerEnvironment(
+                new TimeSource(value::millis, clock.monotonicClock()),
+                meterRegistry,
+                serverCredentials,
+                channelCredentials,
+                connectionLimits,
+                accessControl,
+                readiness,
+                new ServerCondition(value));
     }
 
     /**

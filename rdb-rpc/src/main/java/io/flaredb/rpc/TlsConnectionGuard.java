@@ -140,8 +140,8 @@ final class TlsConnectionGuard {
     }
 
     private void closeOutdated() {
-        Instant now = Instant.now();
         TlsMaterial material = files.current();
+        Instant now = material.clock().instant();
         for (Peer peer : peers.toArray(Peer[]::new)) {
             String reason = peer.reasonToClose(material, now);
             if (reason != null && peers.remove(peer)) {
@@ -222,12 +222,12 @@ final class TlsConnectionGuard {
         private final Instant closeAt;
         private @Nullable List<X509Certificate> verifiedWith; // owned by closeOutdated
 
-        Peer(ChannelHandlerContext context, X509Certificate[] chain) {
+        Peer(ChannelHandlerContext context, X509Certificate[] chain, Instant now) {
             this.context = context;
             this.chain = chain;
             Instant expiry = chain[0].getNotAfter().toInstant();
             Instant early = expiry.minus(EXPIRY_MARGIN);
-            this.closeAt = Instant.now().isBefore(early) ? early : expiry;
+            this.closeAt = now.isBefore(early) ? early : expiry;
         }
 
         @Nullable String reasonToClose(TlsMaterial material, Instant now) {
@@ -302,7 +302,8 @@ final class TlsConnectionGuard {
                                 context,
                                 Arrays.stream(engine.getSession().getPeerCertificates())
                                         .map(X509Certificate.class::cast)
-                                        .toArray(X509Certificate[]::new));
+                                        .toArray(X509Certificate[]::new),
+                                files.current().clock().instant());
             } catch (SSLPeerUnverifiedException e) { // the peer has no certificate
                 return;
             }

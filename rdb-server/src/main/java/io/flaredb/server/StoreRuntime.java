@@ -84,6 +84,7 @@ record StoreRuntime(
                         options.environment().channelCredentials(),
                         onFatal);
         host.publishMetrics(options.environment());
+        host.evictLeadersWhileImpaired(options.environment().condition());
         HeartbeatScheduler heartbeats = new HeartbeatScheduler(options.heartbeatInterval());
         GrpcStoreAdminClient storeAdmin =
                 new GrpcStoreAdminClient(
@@ -133,6 +134,7 @@ record StoreRuntime(
                         verifier,
                         heartbeats::trigger,
                         stallDetector::isStalled,
+                        options.environment().condition(),
                         recoverer,
                         banDetector,
                         options.sessionTtl(),

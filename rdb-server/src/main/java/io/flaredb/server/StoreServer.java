@@ -5,12 +5,15 @@ import com.google.common.util.concurrent.Uninterruptibles;
 import io.flaredb.proto.connect.TargetHostCheck;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
+import io.flaredb.proto.pd.PdMember;
+import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
+import io.flaredb.rpc.peer.PeerMonitor;
 import io.flaredb.server.checkpoint.CheckpointFile;
 import io.flaredb.server.checkpoint.CheckpointService;
 import io.flaredb.server.placement.GrpcPdClient;
@@ -66,6 +69,7 @@ public final class StoreServer implements AutoCloseable {
     private final GrpcPdClient pd;
     private final CheckpointFile checkpoints;
     private final KvProxy proxy;
+    private final PeerMonitor peers;
 
     private volatile boolean addressVerified;
     private final long startedNanos = System.nanoTime();
@@ -107,7 +111,15 @@ public final class StoreServer implements AutoCloseable {
         services.add(checkingTargetHost(kvService, requested.advertised()));
         watchService = new WatchService(node.watches());
         services.add(checkingTargetHost(watchService, requested.advertised()));
+        peers =
+                new PeerMonitor(
+                        options.environment(),
+                        requested.advertised(),
+                        () -> node.assignedIdentity().clusterId(),
+                        endpoints);
+        peers.addSource(this::storeAddresses);
         try {
+            options.environment().condition().compareClocks(); // before credentials are checked
             // Listen before joining, because the store registers its actual port. Until it has
             // joined, the node has no regions to serve.
             server =
@@ -118,6 +130,7 @@ public final class StoreServer implements AutoCloseable {
                             StoreNode.STOP_GRACE,
                             loops);
         } catch (RuntimeException e) {
+            peers.close();
             node.close();
             throw e;
         }
@@ -137,6 +150,8 @@ public final class StoreServer implements AutoCloseable {
         }
         node.clusterVersion().raiseTo(checkpoints.latest().getClusterVersion());
         pd.onCheckpoint(checkpoints::update);
+        peers.addSource(() -> clusterInfo().getMembersList().stream().map(PdMember::getAddress));
+        peers.start(server, address.advertised());
         server.add(
                 new PolicyReceiver(
                         () -> node.assignedIdentity().clusterId(), node.policy()::install));
@@ -154,6 +169,14 @@ public final class StoreServer implements AutoCloseable {
                         this.endpoints,
                         options.environment().channelCredentials(),
                         options.readLimits().maxResponseBytes());
+    }
+
+    /** Uses the checkpoint, which is available before a restarted store has reached the PD. */
+    private Stream<String> storeAddresses() {
+        return checkpoints.latest().getStoresList().stream()
+                .filter(store ->
+                        store.getLifecycle() != StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED)
+                .map(store -> store.getStore().getAddress());
     }
 
     /** Starts a store that advertises its listen address. */
@@ -478,6 +501,7 @@ public final class StoreServer implements AutoCloseable {
             joining.interrupt();
             Uninterruptibles.joinUninterruptibly(joining);
         }
+        peers.close();
         proxy.close(); // first, because forwarded requests may be addressed to this store
         node.drain(); // while listening, so that clients are still redirected to the new leaders
         server.stopAccepting();

@@ -258,6 +258,11 @@ public abstract class DaemonCommand implements Callable<Integer> {
         return environment;
     }
 
+    /** Like {@link #serverEnvironment}, for a process with one gRPC port that pings its peers. */
+    protected final ServerEnvironment monitoredEnvironment(DescriptorBudget.Servers servers) {
+        return serverEnvironment(servers).withPeerMonitoring(security.clock());
+    }
+
     /**
      * Reports that the servers of this process have started.
      *

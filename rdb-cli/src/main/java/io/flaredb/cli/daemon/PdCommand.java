@@ -81,7 +81,7 @@ public final class PdCommand extends DaemonCommand {
                         joinList,
                         storeDownTime
                                 .applyTo(PdOptions.defaults())
-                                .withEnvironment(serverEnvironment(DescriptorBudget.Servers.PD)),
+                                .withEnvironment(monitoredEnvironment(DescriptorBudget.Servers.PD)),
                         daemon::fail);
         return started(
                 AddressOptions.describe(pd.addresses())

@@ -85,7 +85,8 @@ public final class ServerCommand extends DaemonCommand {
         StoreOptions options =
                 replication.applyTo(
                         StoreOptions.defaults()
-                                .withEnvironment(serverEnvironment(DescriptorBudget.Servers.STORE))
+                                .withEnvironment(
+                                        monitoredEnvironment(DescriptorBudget.Servers.STORE))
                                 .withStorage(storageFlags.storage())
                                 .withWatchLimits(watchFlags.limits())
                                 .withJoinTimeout(joinTimeout)

@@ -86,7 +86,7 @@ public final class NodeCommand extends DaemonCommand {
     }
 
     private Daemon.Servers start(ServerAddress address, List<HostAndPort> joinList, Daemon daemon) {
-        ServerEnvironment environment = serverEnvironment(DescriptorBudget.Servers.NODE);
+        ServerEnvironment environment = monitoredEnvironment(DescriptorBudget.Servers.NODE);
         StoreOptions storeOptions =
                 StoreOptions.defaults()
                         .withEnvironment(environment)

@@ -71,8 +71,7 @@ public final class CertificateMonitor implements AutoCloseable {
     }
 
     private void poll() {
-        files.reload();
-        Instant now = Instant.now();
+        Instant now = files.reload().clock().instant();
         String warning = expiryWarning(List.of(nodeCertificate(files), caCertificate(files)), now);
         if (warning != null && (!warning.equals(lastWarning) || now.isAfter(nextWarning))) {
             LOG.warn("{}", warning);

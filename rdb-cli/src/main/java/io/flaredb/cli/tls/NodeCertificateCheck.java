@@ -10,7 +10,6 @@ import java.nio.file.Path;
 import java.security.cert.CertificateException;
 import java.security.cert.CertificateParsingException;
 import java.security.cert.X509Certificate;
-import java.time.Instant;
 import java.util.Collection;
 import java.util.List;
 import java.util.function.Consumer;
@@ -35,7 +34,7 @@ record NodeCertificateCheck(
     @Override
     public void accept(TlsMaterial material) {
         X509Certificate leaf = material.chain().getFirst();
-        TlsFiles.checkValidity(certificateFile, List.of(leaf), Instant.now());
+        TlsFiles.checkValidity(certificateFile, List.of(leaf), material.clock().instant());
         if (!isNode.test(leaf)) {
             throw invalid(
                     "is not a node certificate: its subject is '%s'; use one from 'flaredb cert create-node', or list its common name or a DNS name in --tls-node-names"

@@ -9,6 +9,7 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TlsHandshakeCheck;
 import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.monitor.ClusterClock;
 import io.grpc.ChannelCredentials;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -73,6 +74,7 @@ public final class SecurityOptions {
                     "Allow listening on a non-loopback address without TLS. Every host that can connect then has full access.")
     private boolean insecure;
 
+    private final ClusterClock clock = new ClusterClock();
     private @Nullable TlsFiles files;
     private AccessControl accessControl = AccessControl.DISABLED;
     private List<HostAndPort> exposed = List.of();
@@ -100,7 +102,7 @@ public final class SecurityOptions {
             throw usage(
                     "--insecure has no effect with TLS; remove either it or the --tls-* options");
         }
-        accessControl = AccessControl.enabled(Set.copyOf(nodeNames()), System::currentTimeMillis);
+        accessControl = AccessControl.enabled(Set.copyOf(nodeNames()), clock::millis);
         NodeCertificateCheck check =
                 new NodeCertificateCheck(
                         caFile,
@@ -113,6 +115,7 @@ public final class SecurityOptions {
                             caFile,
                             certificateFile,
                             keyFile,
+                            clock,
                             check.andThen(new TlsHandshakeCheck(certificateFile)));
         } catch (TlsFileException e) {
             throw new CommandException(ExitCode.FAILED, String.valueOf(e.getMessage()));
@@ -132,6 +135,11 @@ public final class SecurityOptions {
         throw usage(
                 "listen address %s is not a loopback address, so it requires TLS and authentication; set --tls-ca, --tls-cert and --tls-key (see 'flaredb cert'), or add --insecure to give every host that can connect full access"
                         .formatted(address));
+    }
+
+    /** Returns the clock by which certificates and tokens expire. */
+    public ClusterClock clock() {
+        return clock;
     }
 
     /** Returns the loaded files, or null without TLS. */

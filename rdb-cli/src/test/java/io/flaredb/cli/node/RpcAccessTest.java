@@ -141,6 +141,7 @@ class RpcAccessTest {
                     FlareRegion/CreateReplica FlareRegion/DestroyReplica FlareRegion/GetMembership
                     FlareStore/GetReplicaStates FlareStore/GetLostStores AddressProbe/Identify
                     AddressProbe/CheckAddress ClusterInit/GetNodeInfo StoreCheckpoint/GetGeneration
+                    PeerProbe/Ping
                     StoreCheckpoint/GetStoreReport StoreCheckpoint/FencePd PolicyDistribution/PushPolicy
                     """);
 

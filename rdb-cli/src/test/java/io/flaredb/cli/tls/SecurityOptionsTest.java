@@ -28,6 +28,7 @@ import java.nio.file.Path;
 import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
@@ -176,6 +177,7 @@ class SecurityOptionsTest {
                         node.ca(),
                         node.cert(),
                         node.key(),
+                        InstantSource.system(),
                         new NodeCertificateCheck(
                                 node.ca(), node.cert(), List.of("DB1.example.com"), _ -> true));
         SimpleMeterRegistry registry = new SimpleMeterRegistry();

@@ -69,11 +69,14 @@ public record StoreInfo(
      * @param usedBytes the size of the data directory, as reported by RocksDB
      * @param regionCount the number of regions that have a replica on the store
      * @param writable false if the store rejects writes, for example because its disk is full
+     * @param impairment why the store avoids leadership: other servers cannot connect to it, or its
+     *     clock is wrong. Empty for a healthy store.
      */
     public record Stats(
             long capacityBytes,
             long availableBytes,
             long usedBytes,
             int regionCount,
-            boolean writable) {}
+            boolean writable,
+            String impairment) {}
 }

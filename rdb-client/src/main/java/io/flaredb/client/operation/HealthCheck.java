@@ -141,6 +141,17 @@ final class HealthCheck {
                     "the cluster has no regions yet: it is waiting for its initial stores; if the PD's data was lost, start an empty PD with --join and run 'flaredb recover pd'");
         }
         warnings.addAll(storeWarnings(stores));
+        for (StoreInfo store : stores) {
+            String impairment = store.stats().map(StoreInfo.Stats::impairment).orElse("");
+            if (store.state() == StoreInfo.State.UP && !impairment.isEmpty()) {
+                warnings.add(
+                        "store %s at %s avoids leadership: %s"
+                                .formatted(
+                                        Long.toUnsignedString(store.id()),
+                                        store.address(),
+                                        impairment));
+            }
+        }
         List<RegionInfo> regions = listed.stream().map(this::withProbeResult).toList();
         for (RegionInfo region : regions) {
             String name = "region " + Long.toUnsignedString(region.id());

@@ -138,6 +138,9 @@ public final class PlacementClient {
                     if (error != null) {
                         return Optional.of(name + " does not respond");
                     }
+                    if (!info.getImpairment().isEmpty()) {
+                        return Optional.of(name + " avoids leadership: " + info.getImpairment());
+                    }
                     return info.getResponder().getId() == member.getId()
                             ? Optional.empty()
                             : Optional.of(

@@ -74,7 +74,8 @@ public final class ClusterInfoMapper {
                 stats.getAvailableBytes(),
                 stats.getUsedBytes(),
                 stats.getRegionCount(),
-                stats.getWritable());
+                stats.getWritable(),
+                stats.getImpairment());
     }
 
     public static RegionInfo region(RegionRoute route) {

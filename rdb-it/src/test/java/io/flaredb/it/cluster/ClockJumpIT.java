@@ -51,6 +51,7 @@ class ClockJumpIT {
             long now = db.tso().next();
 
             pdClock.set(Duration.ofDays(1));
+            clocks.forEach(clock -> clock.set(Duration.ofDays(1))); // One clock alone is ignored.
             // The jump is not immediate, because the PD must first persist a new high-water mark.
             await().atMost(FlareProcess.DEADLINE)
                     .until(() ->
@@ -58,11 +59,13 @@ class ClockJumpIT {
                                     > ALMOST_A_DAY_MILLIS);
             long tomorrow = db.tso().next();
             pdClock.set(Duration.ofDays(-2));
+            clocks.forEach(clock -> clock.set(Duration.ofDays(-2)));
             long later = db.tso().next();
             assertThat(later).isGreaterThan(tomorrow);
             cluster.restartPd();
             assertThat(db.tso().next()).isGreaterThan(later);
             pdClock.set(Duration.ZERO);
+            clocks.forEach(clock -> clock.set(Duration.ZERO));
             assertThat(db.tso().next()).isGreaterThan(later);
 
             long version = 0;

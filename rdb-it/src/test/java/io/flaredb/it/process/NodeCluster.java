@@ -1,9 +1,12 @@
 package io.flaredb.it.process;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbException;
 import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.admin.Cluster;
 import io.flaredb.it.process.FlareProcess.ProcessResult;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
@@ -180,6 +183,45 @@ public final class NodeCluster implements AutoCloseable {
                 .filter(info ->
                         info.hasResponder() && info.getResponder().getId() == info.getLeaderId())
                 .isPresent();
+    }
+
+    /** Makes a node the leader of the PD and of all regions. */
+    public static void makeLeader(FlareDb admin, Node node) {
+        Cluster cluster = admin.cluster();
+        await(node + " to lead")
+                .atMost(FlareProcess.DEADLINE)
+                .ignoreExceptionsInstanceOf(FlareDbException.class)
+                .until(() -> {
+                    cluster.regions()
+                            .forEach(region -> cluster.transferLeader(region.id(), node.storeId()));
+                    cluster.pdMembers().stream()
+                            .filter(member -> member.address().equals(node.spec().address()))
+                            .forEach(member -> cluster.transferPdLeader(member.id()));
+                    return leaderships(admin, node) == cluster.regions().size() + 1;
+                });
+    }
+
+    /** Waits until the node leads nothing, and the health check reports its impairment. */
+    public static void awaitEviction(FlareDb admin, Node node, String impairment) {
+        String message = node.spec().address() + " avoids leadership: " + impairment;
+        await().atMost(FlareProcess.DEADLINE)
+                .ignoreExceptionsInstanceOf(FlareDbException.class)
+                .untilAsserted(() -> {
+                    assertThat(leaderships(admin, node)).as("groups that %s leads", node).isZero();
+                    assertThat(admin.cluster().health().warnings())
+                            .anyMatch(warning -> warning.contains(message));
+                    assertThat(node.stderr()).contains(message);
+                });
+    }
+
+    private static long leaderships(FlareDb admin, Node node) {
+        return admin.cluster().regions().stream()
+                        .filter(region -> region.leaderStoreId().orElse(0) == node.storeId())
+                        .count()
+                + admin.cluster().pdMembers().stream()
+                        .filter(member ->
+                                member.leader() && member.address().equals(node.spec().address()))
+                        .count();
     }
 
     /** Returns the addresses of the initial nodes, separated by commas. */

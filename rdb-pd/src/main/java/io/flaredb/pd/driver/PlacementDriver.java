@@ -33,6 +33,7 @@ import io.flaredb.proto.pd.StoreHeartbeatResponse;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.monitor.ClusterClock;
 import io.flaredb.rpc.monitor.MetricGroup;
 import java.time.Duration;
 import java.util.List;
@@ -150,8 +151,13 @@ public final class PlacementDriver implements AutoCloseable {
      */
     public static PlacementDriver start(long clusterId, MetadataStore state, PdOptions options) {
         ServerEnvironment environment = options.environment();
+        environment.condition().compareClocks(); // A timestamp cannot be taken back.
+        ClusterClock cluster = environment.condition().clock();
         TimestampOracle oracle =
-                TimestampOracle.start(state, environment.clock()::currentTimeMillis, TSO_AHEAD);
+                TimestampOracle.start(
+                        state,
+                        () -> cluster.limitToUndisputed(environment.clock().currentTimeMillis()),
+                        TSO_AHEAD);
         return new PlacementDriver(environment, options, clusterId, state, oracle);
     }
 
@@ -355,7 +361,7 @@ public final class PlacementDriver implements AutoCloseable {
         if (storeMonitor.stateOf(store.id()) != StoreState.STORE_STATE_UP) {
             steps.stability().connected(store.id());
         }
-        if (request.getStalled()) {
+        if (request.getStalled() || !request.getStats().getImpairment().isEmpty()) {
             steps.stability().failed(store.id());
         }
         liveness.recordHeartbeat(request.getStoreId());

@@ -26,6 +26,7 @@ final class RequestLimits {
 
     private static final int MAX_STATS_BYTES = 256;
     private static final int MAX_VERSION_BYTES = 256;
+    private static final Pattern IMPAIRMENT = Pattern.compile("\\p{Print}{0,160}");
     private static final Pattern SOFTWARE_VERSION = Pattern.compile("\\p{Print}{0,64}");
 
     private static final int MAX_LEADERLESS_REGIONS = 4_096;
@@ -42,6 +43,10 @@ final class RequestLimits {
         check(heartbeat.getVersion());
         StoreStats stats = heartbeat.getStats();
         checkSize("stats", stats, MAX_STATS_BYTES);
+        if (!IMPAIRMENT.matcher(stats.getImpairment()).matches()) {
+            throw new PlacementDriverException.InvalidRequest(
+                    "impairment is invalid; it must have at most 160 printable ASCII characters");
+        }
         checkLogPosition(stats.getLogPosition());
         checkAtMost("used_bytes", stats.getUsedBytes(), MAX_COUNTER);
         // Some network file systems report an unlimited capacity as the largest signed value.

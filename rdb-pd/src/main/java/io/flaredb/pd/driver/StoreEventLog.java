@@ -6,10 +6,12 @@ import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.rpc.LogBurstLimiter;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.Locale;
 import java.util.Map;
 import java.util.SequencedMap;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -29,6 +31,7 @@ final class StoreEventLog {
     // Guarded by this.
     private Map<Long, StoreRecord> stores;
     private final Map<Long, StoreState> states = new HashMap<>(); // absent means up
+    private final Set<Long> impaired = new HashSet<>();
     private final SequencedMap<Sender, Class<?>> rejections = new LinkedHashMap<>();
 
     /** The sender of a heartbeat. The region ID is 0 for a store heartbeat. */
@@ -54,15 +57,26 @@ final class StoreEventLog {
                 String lifecycle = store.lifecycle().name().replace("STORE_LIFECYCLE_", "");
                 log.info("{} is now {}", describe(store), lifecycle.toLowerCase(Locale.ROOT));
             }
+            observeImpairment(store);
             observeHeartbeats(store);
         }
         for (StoreRecord store : stores.values()) {
             if (!state.stores().containsKey(store.id())) {
                 log.info("{} has been removed from the cluster", describe(store));
                 states.remove(store.id());
+                impaired.remove(store.id());
             }
         }
         stores = state.stores();
+    }
+
+    private void observeImpairment(StoreRecord store) {
+        String impairment = store.stats().getImpairment();
+        if (!impairment.isEmpty() && impaired.add(store.id())) {
+            log.warn("{} avoids leadership: {}", describe(store), impairment);
+        } else if (impairment.isEmpty() && impaired.remove(store.id())) {
+            log.info("{} can lead again", describe(store));
+        }
     }
 
     private void observeHeartbeats(StoreRecord store) {

@@ -22,6 +22,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
+import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.storage.RawEntry;
 import io.flaredb.storage.RegionId;
@@ -326,6 +327,7 @@ public final class PdNode implements AutoCloseable {
                         options.environment().channelCredentials(),
                         onFatal);
         host.publishMetrics(options.environment());
+        host.evictLeadersWhileImpaired(options.environment().condition());
         // Only the creator of a cluster starts without knowing a member.
         RaftConfiguration initial =
                 addresses.members().isEmpty()
@@ -477,7 +479,7 @@ public final class PdNode implements AutoCloseable {
     /** Returns this member's view of the cluster without contacting another member. */
     public GetClusterInfoResponse info() {
         if (!isInitialized()) {
-            return outsideView.get().toBuilder().clearResponder().build();
+            return outsideView.get().toBuilder().clearResponder().clearImpairment().build();
         }
         GetClusterInfoResponse.Builder info = GetClusterInfoResponse.newBuilder();
         info.setClusterId(clusterId())
@@ -487,6 +489,12 @@ public final class PdNode implements AutoCloseable {
         String address = advertisedAddress;
         if (address != null) {
             info.setResponder(PdMember.newBuilder().setId(memberId()).setAddress(address));
+        }
+        Diagnosis diagnosis = options.environment().condition().diagnosis();
+        if (diagnosis.isImpaired()
+                && state().stores().values().stream()
+                        .noneMatch(store -> store.address().equals(address))) {
+            info.setImpairment(diagnosis.impairment());
         }
         return info.build();
     }

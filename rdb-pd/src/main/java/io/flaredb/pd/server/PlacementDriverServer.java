@@ -3,9 +3,12 @@ package io.flaredb.pd.server;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.membership.JoinListCheck;
+import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.rebuild.GenerationMonitor;
 import io.flaredb.pd.rebuild.PdRebuildService;
 import io.flaredb.pd.replication.PdNode;
+import io.flaredb.proto.pd.PdMember;
+import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
@@ -13,6 +16,7 @@ import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
+import io.flaredb.rpc.peer.PeerMonitor;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -27,9 +31,15 @@ public final class PlacementDriverServer implements AutoCloseable {
     private final RpcServer rpc;
     private final ServerAddress address;
     private final GenerationMonitor generation;
+    private final PeerMonitor peers;
 
     private PlacementDriverServer(
-            PdNode node, PdServices services, RpcServer rpc, ServerAddress address) {
+            PdNode node,
+            PdServices services,
+            RpcServer rpc,
+            ServerAddress address,
+            PeerMonitor peers) {
+        this.peers = peers;
         this.node = node;
         this.services = services;
         this.rpc = rpc;
@@ -117,19 +127,37 @@ public final class PlacementDriverServer implements AutoCloseable {
             throw new PlacementDriverException.WrongCluster("the data directory " + mismatch);
         }
         PdServices services = new PdServices(node, join, node::failAsRemoved);
-        RpcServer rpc =
-                RpcServer.start(
-                        requested.listen(),
-                        options.environment(),
-                        services.all(),
-                        GRACE,
-                        new EventLoops());
+        PeerMonitor peers =
+                new PeerMonitor(
+                        options.environment(), requested.advertised(), node::clusterId, join);
+        peers.addSource(() -> node.addresses().members().stream().map(PdMember::getAddress));
+        peers.addSource(() ->
+                node.state().stores().values().stream()
+                        .filter(store ->
+                                store.lifecycle() != StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED)
+                        .map(StoreRecord::address));
+        RpcServer rpc;
+        try {
+            options.environment().condition().compareClocks(); // before credentials are checked
+            rpc =
+                    RpcServer.start(
+                            requested.listen(),
+                            options.environment(),
+                            services.all(),
+                            GRACE,
+                            new EventLoops());
+        } catch (RuntimeException e) {
+            peers.close();
+            throw e;
+        }
         ServerAddress address = requested.boundTo(rpc.address().port());
-        PlacementDriverServer server = new PlacementDriverServer(node, services, rpc, address);
+        PlacementDriverServer server =
+                new PlacementDriverServer(node, services, rpc, address, peers);
         try {
             AddressVerifier verifier =
                     new AddressVerifier(options.environment().channelCredentials());
             rpc.add(verifier.service());
+            peers.start(rpc, address.advertised());
             // The member persists the policy when it applies the Raft log.
             rpc.add(
                     new PolicyReceiver(
@@ -184,6 +212,7 @@ public final class PlacementDriverServer implements AutoCloseable {
      */
     @Override
     public void close() {
+        peers.close();
         generation.close();
         node.resign();
         rpc.stopAccepting();

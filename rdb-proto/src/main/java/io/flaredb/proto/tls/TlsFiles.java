@@ -9,6 +9,7 @@ import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.cert.X509Certificate;
 import java.time.Instant;
+import java.time.InstantSource;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicLong;
@@ -43,10 +44,10 @@ public final class TlsFiles {
     /** Why the files are not in use, or null. Written only under this object's lock. */
     private volatile @Nullable String problem;
 
-    private TlsFiles(List<Path> paths, Consumer<TlsMaterial> check) {
+    private TlsFiles(List<Path> paths, InstantSource clock, Consumer<TlsMaterial> check) {
         this.paths = paths;
         this.check = check;
-        this.current = new TlsMaterial(read());
+        this.current = new TlsMaterial(read(), clock);
         check.accept(current);
     }
 
@@ -67,7 +68,7 @@ public final class TlsFiles {
      * @throws TlsFileException if the file is unusable
      */
     public static TlsFiles load(Path ca) {
-        return new TlsFiles(List.of(ca), material -> {});
+        return new TlsFiles(List.of(ca), InstantSource.system(), material -> {});
     }
 
     /**
@@ -79,16 +80,18 @@ public final class TlsFiles {
      * @throws TlsFileException if a file is unusable
      */
     public static TlsFiles load(Path ca, Path certificate, Path key) {
-        return load(ca, certificate, key, material -> {});
+        return load(ca, certificate, key, InstantSource.system(), material -> {});
     }
 
     /**
      * Loads the files like {@link #load(Path, Path, Path)}, with an additional check.
      *
+     * @param clock decides whether certificates have expired
      * @param check throws {@link TlsFileException} to reject the first or a later version
      */
-    public static TlsFiles load(Path ca, Path certificate, Path key, Consumer<TlsMaterial> check) {
-        return new TlsFiles(List.of(ca, certificate, key), check);
+    public static TlsFiles load(
+            Path ca, Path certificate, Path key, InstantSource clock, Consumer<TlsMaterial> check) {
+        return new TlsFiles(List.of(ca, certificate, key), clock, check);
     }
 
     /** Returns credentials for a server that requests but does not require client certificates. */
@@ -159,7 +162,7 @@ public final class TlsFiles {
         try {
             List<PemFile> files = read();
             if (!files.equals(current.files())) {
-                replace(new TlsMaterial(files));
+                replace(new TlsMaterial(files, current.clock()));
             } else if (problem != null) {
                 LOG.log(Level.INFO, "the TLS files are valid again");
             }
@@ -201,7 +204,8 @@ public final class TlsFiles {
             Instant notBefore = certificate.getNotBefore().toInstant();
             Instant notAfter = certificate.getNotAfter().toInstant();
             if (now.isAfter(notAfter)) {
-                throw new TlsFileException(name + " expired at " + notAfter + "; renew it");
+                throw new TlsFileException(
+                        name + " expired at " + notAfter + "; renew it, unless the clock is wrong");
             }
             if (now.isBefore(notBefore)) {
                 throw new TlsFileException(
@@ -223,7 +227,7 @@ public final class TlsFiles {
         String description = next.authorities().size() + " trusted CA certificate(s)";
         if (!next.chain().isEmpty()) {
             X509Certificate leaf = next.chain().get(0);
-            checkValidity(paths.get(1), List.of(leaf), Instant.now());
+            checkValidity(paths.get(1), List.of(leaf), next.clock().instant());
             description =
                     "certificate '%s' with serial %x, valid until %s; %s"
                             .formatted(

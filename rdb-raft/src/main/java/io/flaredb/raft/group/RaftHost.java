@@ -25,6 +25,7 @@ import io.flaredb.raft.transport.TransportOptions;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.monitor.MetricGroup;
+import io.flaredb.rpc.monitor.ServerCondition;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.NodeManager;
 import io.flaredb.shaded.jraft.RaftServiceFactory;
@@ -89,6 +90,7 @@ public final class RaftHost implements AutoCloseable {
     private final ConnectionPool connections;
     private final LeaseVoteGuard voteGuard;
     private final RaftService service;
+    private final LeaderEvictor evictor;
     private final SnapshotSender snapshotSender;
     private final LogCompactionScheduler compactionScheduler = new LogCompactionScheduler();
     private final Map<RegionId, RaftGroup<?>> groups = new ConcurrentHashMap<>();
@@ -120,6 +122,7 @@ public final class RaftHost implements AutoCloseable {
         this.voteGuard = new LeaseVoteGuard(options.timing().electionTimeout());
         this.service = new RaftService(snapshotSender, voteGuard);
         service.reportLowDiskSpace(engine.replicas().diskSpace()::isLow);
+        this.evictor = new LeaderEvictor(addresses);
         startLeadershipLog(addresses);
     }
 
@@ -178,6 +181,17 @@ public final class RaftHost implements AutoCloseable {
                                 service.leaderCommitIndex(
                                         PeerIdCodec.groupId(options.clusterId(), each.region())));
         metrics = group;
+    }
+
+    /** Starts to transfer leadership to other servers whenever this one is impaired. */
+    public void evictLeadersWhileImpaired(ServerCondition condition) {
+        if (!condition.equals(ServerCondition.UNMONITORED)) {
+            sampler.scheduleWithFixedDelay(
+                    () -> evictor.check(condition.diagnosis(), groups.values()),
+                    0,
+                    LeaderEvictor.INTERVAL_MILLIS,
+                    TimeUnit.MILLISECONDS);
+        }
     }
 
     /**

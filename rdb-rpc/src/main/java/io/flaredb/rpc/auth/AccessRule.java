@@ -7,6 +7,7 @@ import io.flaredb.proto.kv.FlareWatchGrpc;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.node.AddressProbeGrpc;
 import io.flaredb.proto.node.ClusterInitGrpc;
+import io.flaredb.proto.node.PeerProbeGrpc;
 import io.flaredb.proto.pd.PdMembershipGrpc;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.raft.RaftGrpc;
@@ -104,6 +105,7 @@ public enum AccessRule {
                 FlareStoreGrpc.getGetLostStoresMethod(),
                 AddressProbeGrpc.getIdentifyMethod(),
                 AddressProbeGrpc.getCheckAddressMethod(),
+                PeerProbeGrpc.getPingMethod(),
                 ClusterInitGrpc.getGetNodeInfoMethod(),
                 StoreCheckpointGrpc.getGetGenerationMethod(),
                 StoreCheckpointGrpc.getGetStoreReportMethod(),

@@ -1,6 +1,6 @@
 /**
- * Readiness and call metrics that the servers report to the process that runs them. All classes are
- * thread-safe.
+ * The readiness, condition and call metrics that the servers share with the process that runs them.
+ * All classes are thread-safe.
  */
 @NullMarked
 package io.flaredb.rpc.monitor;

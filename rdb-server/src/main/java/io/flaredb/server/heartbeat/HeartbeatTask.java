@@ -13,6 +13,7 @@ import io.flaredb.raft.GroupState;
 import io.flaredb.rpc.LogBurstLimiter;
 import io.flaredb.rpc.LogRateLimiter;
 import io.flaredb.rpc.TimeSource;
+import io.flaredb.rpc.monitor.ServerCondition;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.server.checkpoint.PolicyFile;
 import io.flaredb.server.placement.PdClient;
@@ -84,6 +85,7 @@ public final class HeartbeatTask implements Runnable {
     private final FullDiskHandler fullDiskHandler;
     private final StepRunner steps;
     private final BooleanSupplier isStalled;
+    private final ServerCondition condition;
     private final LogRateLimiter unconfirmedLog = new LogRateLimiter();
     private final Duration sessionTtl;
     private final Consumer<Throwable> onFatal;
@@ -124,6 +126,7 @@ public final class HeartbeatTask implements Runnable {
             MembershipVerifier verifier,
             Runnable triggerHeartbeat,
             BooleanSupplier isStalled,
+            ServerCondition condition,
             RegionRecoverer recoverer,
             BanDetector banDetector,
             Duration sessionTtl,
@@ -144,6 +147,7 @@ public final class HeartbeatTask implements Runnable {
         this.verifier = verifier;
         this.steps = new StepRunner(confChanges, triggerHeartbeat);
         this.isStalled = isStalled;
+        this.condition = condition;
         this.recoverer = recoverer;
         this.banDetector = banDetector;
         this.fullDiskHandler =
@@ -246,6 +250,7 @@ public final class HeartbeatTask implements Runnable {
                                 StoreStats.newBuilder()
                                         .setCapacityBytes(stats.diskBytes())
                                         .setAvailableBytes(stats.freeDiskBytes())
+                                        .setImpairment(condition.diagnosis().impairment())
                                         .setUsedBytes(stats.sstBytes())
                                         .setRegionCount(regions.all().size())
                                         .setLogPosition(engine.replicas().durableLogPosition())

@@ -75,6 +75,7 @@ class CorpusReplayTest {
                         "FlareStore",
                         "FlareWatch",
                         "PdMembership",
+                        "PeerProbe",
                         "PlacementDriver",
                         "Raft",
                         "PdRecovery",

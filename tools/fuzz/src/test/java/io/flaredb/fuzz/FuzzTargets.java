@@ -12,6 +12,7 @@ import io.flaredb.fuzz.rpc.KvRpcTarget;
 import io.flaredb.fuzz.rpc.PdMembershipRpcTarget;
 import io.flaredb.fuzz.rpc.PdRecoveryRpcTarget;
 import io.flaredb.fuzz.rpc.PdRpcTarget;
+import io.flaredb.fuzz.rpc.PeerProbeRpcTarget;
 import io.flaredb.fuzz.rpc.PolicyDistributionRpcTarget;
 import io.flaredb.fuzz.rpc.RaftRpcTarget;
 import io.flaredb.fuzz.rpc.RegionRpcTarget;
@@ -42,6 +43,7 @@ final class FuzzTargets {
         TARGETS.put("store-rpc", StoreAdminRpcTarget::new);
         TARGETS.put("pd-rpc", PdRpcTarget::new);
         TARGETS.put("member-rpc", PdMembershipRpcTarget::new);
+        TARGETS.put("ping-rpc", PeerProbeRpcTarget::new);
         TARGETS.put("probe-rpc", AddressProbeRpcTarget::new);
         TARGETS.put("init-rpc", ClusterInitRpcTarget::new);
         TARGETS.put("checkpoint-rpc", StoreCheckpointRpcTarget::new);

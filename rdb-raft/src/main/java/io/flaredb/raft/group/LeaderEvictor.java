@@ -1,0 +1,82 @@
+package io.flaredb.raft.group;
+
+import io.flaredb.raft.GroupState;
+import io.flaredb.raft.RaftFailure;
+import io.flaredb.raft.RaftPeer;
+import io.flaredb.raft.StoreAddresses;
+import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
+import io.flaredb.storage.RegionId;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Transfers the leadership of a host's groups while its server is impaired. Not thread-safe. */
+final class LeaderEvictor {
+    private static final Logger LOG = LoggerFactory.getLogger(LeaderEvictor.class);
+
+    static final long INTERVAL_MILLIS = 250;
+
+    // A group rejects writes during each attempt, so the delay doubles up to the maximum.
+    private static final long FIRST_DELAY_CHECKS = 8;
+    private static final int MAX_DOUBLINGS = 4;
+
+    private record Attempts(int count, long nextCheck) {}
+
+    private final StoreAddresses addresses;
+    private final Map<RegionId, Attempts> attempts = new HashMap<>();
+    private long checks;
+
+    LeaderEvictor(StoreAddresses addresses) {
+        this.addresses = addresses;
+    }
+
+    /** Starts the transfers that are due. Call it every {@link #INTERVAL_MILLIS}. */
+    void check(Diagnosis diagnosis, Collection<RaftGroup<?>> groups) {
+        checks++;
+        if (!diagnosis.isImpaired()) {
+            attempts.clear();
+            return;
+        }
+        for (RaftGroup<?> group : groups) {
+            try {
+                if (group.state().role() == GroupState.Role.LEADER) {
+                    evict(group, diagnosis);
+                }
+            } catch (RaftFailure e) {
+                LOG.debug("group {} has just lost its leader", group.region(), e);
+            }
+        }
+    }
+
+    private void evict(RaftGroup<?> group, Diagnosis diagnosis) {
+        Attempts earlier = attempts.getOrDefault(group.region(), new Attempts(0, 0));
+        if (checks < earlier.nextCheck()) {
+            return;
+        }
+        List<RaftPeer> followers = group.followersWithDiskSpace();
+        if (diagnosis.unreachable() && followers.size() <= group.voters().size() / 2) {
+            return; // A successor would need this server for its quorum.
+        }
+        List<RaftPeer> targets =
+                followers.stream()
+                        .filter(peer ->
+                                !diagnosis
+                                        .impairedPeers()
+                                        .contains(String.valueOf(addresses.of(peer.storeId()))))
+                        .toList();
+        if (targets.isEmpty()) {
+            return;
+        }
+        attempts.put(
+                group.region(),
+                new Attempts(
+                        earlier.count() + 1,
+                        checks + (FIRST_DELAY_CHECKS << Math.min(earlier.count(), MAX_DOUBLINGS))));
+        // Different groups, and the attempts of one group, choose different targets.
+        int choice = Math.floorMod(group.region().value() - earlier.count(), targets.size());
+        var _ = group.transferLeadership(targets.get(choice));
+    }
+}
