@@ -38,6 +38,8 @@ import org.jspecify.annotations.Nullable;
  * @param token supplies the token that authenticates the client, or null if there is none; see
  *     {@link #withToken(Supplier)}. An embedded store ignores it.
  * @param metrics receives the measurements of the client; none are taken by default
+ * @param endpointsOnly see {@link #withEndpointsOnly}; false by default. An embedded store ignores
+ *     it.
  */
 public record FlareDbOptions(
         Duration timeout,
@@ -45,7 +47,8 @@ public record FlareDbOptions(
         Executor executor,
         ChannelCredentials credentials,
         @Nullable Supplier<String> token,
-        ClientMetrics metrics) {
+        ClientMetrics metrics,
+        boolean endpointsOnly) {
     private static final Duration MIN_TIMEOUT = Duration.ofMillis(1);
     private static final Duration MAX_TIMEOUT = Duration.ofDays(1);
     private static final int MAX_MAX_IN_FLIGHT = 1 << 20;
@@ -82,19 +85,23 @@ public record FlareDbOptions(
                 Futures.commonPool(),
                 PLAINTEXT,
                 null,
-                ClientMetrics.NONE);
+                ClientMetrics.NONE,
+                false);
     }
 
     public FlareDbOptions withTimeout(Duration timeout) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
+        return new FlareDbOptions(
+                timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
     }
 
     public FlareDbOptions withMaxInFlight(int maxInFlight) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
+        return new FlareDbOptions(
+                timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
     }
 
     public FlareDbOptions withExecutor(Executor executor) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
+        return new FlareDbOptions(
+                timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
     }
 
     /**
@@ -129,7 +136,8 @@ public record FlareDbOptions(
     }
 
     public FlareDbOptions withCredentials(ChannelCredentials credentials) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
+        return new FlareDbOptions(
+                timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
     }
 
     /**
@@ -158,7 +166,8 @@ public record FlareDbOptions(
      */
     public FlareDbOptions withToken(Supplier<String> token) {
         Objects.requireNonNull(token, "token");
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
+        return new FlareDbOptions(
+                timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
     }
 
     /**
@@ -169,8 +178,19 @@ public record FlareDbOptions(
         return withToken(TokenSupplier.ofFile(file));
     }
 
+    /**
+     * Connects only to the endpoints given to {@link FlareDb#connect}, and reaches all other
+     * servers through them. By default, the client does so only for a server that it cannot reach
+     * directly.
+     */
+    public FlareDbOptions withEndpointsOnly(boolean endpointsOnly) {
+        return new FlareDbOptions(
+                timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
+    }
+
     /** Reports metrics, for example to {@code new MicrometerMetrics(registry)}. */
     public FlareDbOptions withMetrics(ClientMetrics metrics) {
-        return new FlareDbOptions(timeout, maxInFlight, executor, credentials, token, metrics);
+        return new FlareDbOptions(
+                timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
     }
 }

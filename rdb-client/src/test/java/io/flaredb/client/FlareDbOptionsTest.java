@@ -24,7 +24,8 @@ class FlareDbOptionsTest {
                                 ForkJoinPool.commonPool(),
                                 defaults.credentials(),
                                 null,
-                                ClientMetrics.NONE));
+                                ClientMetrics.NONE,
+                                false));
     }
 
     @Test
@@ -37,7 +38,8 @@ class FlareDbOptionsTest {
                                 ForkJoinPool.commonPool(),
                                 defaults.credentials(),
                                 null,
-                                ClientMetrics.NONE));
+                                ClientMetrics.NONE,
+                                false));
         assertThat(defaults.withMaxInFlight(3).maxInFlight()).isEqualTo(3);
         assertThat(defaults.withExecutor(Runnable::run).timeout()).isEqualTo(defaults.timeout());
     }

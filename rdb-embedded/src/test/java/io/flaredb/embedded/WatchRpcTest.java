@@ -231,6 +231,7 @@ class WatchRpcTest {
                 var backend =
                         new RemoteBackend(
                                 cluster.placementAddress(),
+                                /* endpointsOnly= */ false,
                                 new ClientIdentity(InsecureChannelCredentials.create(), null),
                                 ClientMetrics.NONE,
                                 timer);

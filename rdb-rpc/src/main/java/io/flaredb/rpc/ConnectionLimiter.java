@@ -177,16 +177,30 @@ final class ConnectionLimiter {
 
     /** Admits a pending connection as a client's or a store's, and returns whether it may call. */
     private synchronized boolean tryAdmit(Connection connection, boolean isStore) {
-        // Clients leave half of the reserve free even if stores use more than the other half.
-        // Otherwise they could take the slots of a store that restarts.
-        boolean hasClientSlot =
-                count(State.CLIENT) < limits.clients()
-                        && count(State.CLIENT) + count(State.STORE)
-                                < limits.total() - limits.reserved() / 2;
-        if (pending.contains(connection) && (isStore || hasClientSlot)) {
+        if (pending.contains(connection) && (isStore || hasClientSlot())) {
             leavePending(connection, isStore ? State.STORE : State.CLIENT);
         }
         return connection.isAdmitted();
+    }
+
+    private synchronized boolean hasClientSlot() {
+        // Clients leave half of the reserve free even if stores use more than the other half.
+        // Otherwise they could take the slots of a store that restarts.
+        return count(State.CLIENT) < limits.clients()
+                && count(State.CLIENT) + count(State.STORE)
+                        < limits.total() - limits.reserved() / 2;
+    }
+
+    synchronized boolean tryAcquireClientSlot() {
+        if (!hasClientSlot()) {
+            return false;
+        }
+        counts[State.CLIENT.ordinal()]++;
+        return true;
+    }
+
+    synchronized void releaseClientSlot() {
+        counts[State.CLIENT.ordinal()]--;
     }
 
     private synchronized void leavePending(Connection connection, State next) {

@@ -16,6 +16,7 @@ import io.grpc.ServerInterceptors;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import io.grpc.netty.shaded.io.netty.channel.EventLoop;
 import io.grpc.protobuf.services.ProtoReflectionServiceV1;
 import io.grpc.util.MutableHandlerRegistry;
 import java.io.IOException;
@@ -100,6 +101,8 @@ public final class RpcServer implements AutoCloseable {
             new StreamRegistry(Status.UNAVAILABLE.withDescription("the server is stopping"));
     private final MutableHandlerRegistry internalServices;
     private final InboundMemoryLimiter internalMemory;
+    private final InboundMemoryLimiter clientMemory;
+    private final ConnectionLimiter connections;
     private final HostAndPort address;
     private final Duration grace;
     private final EventLoops loops;
@@ -112,6 +115,8 @@ public final class RpcServer implements AutoCloseable {
             StreamRegistry builtInStreams,
             MutableHandlerRegistry internalServices,
             InboundMemoryLimiter internalMemory,
+            InboundMemoryLimiter clientMemory,
+            ConnectionLimiter connections,
             AccessControl access,
             HostAndPort address,
             Duration grace,
@@ -120,6 +125,8 @@ public final class RpcServer implements AutoCloseable {
         this.builtInStreams = builtInStreams;
         this.internalServices = internalServices;
         this.internalMemory = internalMemory;
+        this.clientMemory = clientMemory;
+        this.connections = connections;
         this.health = health;
         this.access = access;
         long intervalMillis = HealthReporter.UPDATE_INTERVAL.toMillis();
@@ -286,6 +293,8 @@ public final class RpcServer implements AutoCloseable {
                 builtInStreams,
                 internalServices,
                 internalMemory,
+                clientMemory,
+                connections,
                 access,
                 address.withPort(server.getPort()),
                 grace,
@@ -311,9 +320,34 @@ public final class RpcServer implements AutoCloseable {
      * instead of waiting for them.
      */
     public void add(BindableService service) {
-        ServerServiceDefinition definition = bind(service, MAX_INBOUND_MESSAGE_BYTES, access);
-        internalMemory.add(definition.getServiceDescriptor());
+        register(bind(service, MAX_INBOUND_MESSAGE_BYTES, access), internalMemory);
+    }
+
+    /** Like {@link #add}, but the requests count against the clients' inbound memory limit. */
+    public void addForClients(BindableService service, int maxRequestBytes) {
+        register(bind(service, maxRequestBytes, access), clientMemory);
+    }
+
+    private void register(ServerServiceDefinition definition, InboundMemoryLimiter memory) {
+        memory.add(definition.getServiceDescriptor());
         internalServices.addService(ServerInterceptors.intercept(definition, internalStreams));
+    }
+
+    /**
+     * Counts a socket that a service opens for a client as a client connection, until {@link
+     * #releaseClientSlot}. Returns false at the connection limit.
+     */
+    public boolean tryAcquireClientSlot() {
+        return connections.tryAcquireClientSlot();
+    }
+
+    public void releaseClientSlot() {
+        connections.releaseClientSlot();
+    }
+
+    /** Returns the event loop on which the calling handler runs. */
+    public EventLoop currentLoop() {
+        return (EventLoop) loops.current();
     }
 
     /** Makes the health service report SERVING for the whole server ("") and for each service. */

@@ -39,6 +39,7 @@ import org.slf4j.LoggerFactory;
 /** The components that a store creates after it has joined a cluster. */
 record StoreRuntime(
         RaftHost host,
+        StoreAddressCache addresses,
         PeerRegistry regions,
         ConfChangeCoordinator confChanges,
         MembershipVerifier verifier,
@@ -142,6 +143,7 @@ record StoreRuntime(
                         onFatal);
         return new StoreRuntime(
                 host,
+                addresses,
                 regions,
                 confChanges,
                 verifier,

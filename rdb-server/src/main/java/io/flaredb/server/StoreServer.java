@@ -14,6 +14,7 @@ import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.peer.PeerMonitor;
+import io.flaredb.rpc.tunnel.TunnelService;
 import io.flaredb.server.checkpoint.CheckpointFile;
 import io.flaredb.server.checkpoint.CheckpointService;
 import io.flaredb.server.placement.GrpcPdClient;
@@ -70,6 +71,7 @@ public final class StoreServer implements AutoCloseable {
     private final CheckpointFile checkpoints;
     private final KvProxy proxy;
     private final PeerMonitor peers;
+    private final TunnelService tunnels;
 
     private volatile boolean addressVerified;
     private final long startedNanos = System.nanoTime();
@@ -152,6 +154,8 @@ public final class StoreServer implements AutoCloseable {
         pd.onCheckpoint(checkpoints::update);
         peers.addSource(() -> clusterInfo().getMembersList().stream().map(PdMember::getAddress));
         peers.start(server, address.advertised());
+        tunnels = TunnelService.serve(server, address);
+        tunnels.addView(() -> node.assignedIdentity().clusterId(), this::isAdvertised);
         server.add(
                 new PolicyReceiver(
                         () -> node.assignedIdentity().clusterId(), node.policy()::install));
@@ -463,6 +467,17 @@ public final class StoreServer implements AutoCloseable {
         return info.getClusterId() == clusterId
                 ? info
                 : GetClusterInfoResponse.newBuilder().setStoreClusterId(clusterId).build();
+    }
+
+    private boolean isAdvertised(String candidate) {
+        return node.isStoreAddress(candidate)
+                || clusterInfo().getMembersList().stream()
+                        .anyMatch(member -> member.getAddress().equals(candidate));
+    }
+
+    /** Returns the service that relays the connections of clients. */
+    public TunnelService tunnels() {
+        return tunnels;
     }
 
     /** Returns the gRPC server, to which other components may add services. */

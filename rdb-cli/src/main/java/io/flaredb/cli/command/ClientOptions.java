@@ -28,6 +28,12 @@ public final class ClientOptions {
     private CommandSpec mixee;
 
     @Option(
+            names = "--endpoints-only",
+            order = 100,
+            description = "Connect only to the endpoints, and reach the other nodes through them.")
+    private @Nullable Boolean endpointsOnly;
+
+    @Option(
             names = "--timeout",
             paramLabel = "DURATION",
             order = 101,
@@ -77,7 +83,8 @@ public final class ClientOptions {
      * @throws ParameterException if the options are incomplete
      */
     public FlareDbOptions connection() {
-        return TlsOptions.apply(mixee, FlareDbOptions.defaults());
+        return TlsOptions.apply(mixee, FlareDbOptions.defaults())
+                .withEndpointsOnly(inherited(options -> options.endpointsOnly, false));
     }
 
     /** Creates a client that connects lazily: the first request reports an unreachable cluster. */

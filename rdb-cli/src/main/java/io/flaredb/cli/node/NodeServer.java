@@ -170,6 +170,7 @@ final class NodeServer implements AutoCloseable {
         pd.serveRaftWith(store.rpc()::add);
         generation.startMember(store.address().toString());
         pdServices.reportHealthTo(store.rpc());
+        pdServices.describeClusterTo(store.tunnels());
         store.rpc().add(init);
         store.rpc().add(new PdRebuildService(pd, addresses().local()));
     }

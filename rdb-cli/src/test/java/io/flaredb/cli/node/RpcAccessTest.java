@@ -127,7 +127,7 @@ class RpcAccessTest {
                     PlacementDriver/GetStore PlacementDriver/ListStores PlacementDriver/GetConfig
                     PlacementDriver/ListSchedulers FlareRegion/CheckWritable FlareKv/BatchCommands
                     FlareKv/LeaseGrant FlareKv/LeaseKeepAlive FlareKv/LeaseRevoke FlareKv/LeaseGet
-                    FlareKv/LeaseKeys FlareKv/LeaseRelease
+                    FlareKv/LeaseKeys FlareKv/LeaseRelease Tunnel/CheckRoute Tunnel/OpenTunnel
                     """);
 
     /** The RPCs that no user may call. */
@@ -825,7 +825,7 @@ class RpcAccessTest {
         return Set.of(separatedBySpaces.strip().split("\\s+"));
     }
 
-    private static int freePortFrom(int first) {
+    static int freePortFrom(int first) {
         for (int port = first; ; port++) {
             try (ServerSocket socket =
                     new ServerSocket(port, 1, InetAddress.getLoopbackAddress())) {

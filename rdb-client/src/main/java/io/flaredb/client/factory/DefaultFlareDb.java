@@ -82,6 +82,7 @@ public final class DefaultFlareDb implements FlareDb {
                 timer ->
                         new RemoteBackend(
                                 endpoints,
+                                options.endpointsOnly(),
                                 new ClientIdentity(options.credentials(), options.token()),
                                 options.metrics(),
                                 timer),

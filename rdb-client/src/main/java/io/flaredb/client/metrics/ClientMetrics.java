@@ -25,6 +25,13 @@ public interface ClientMetrics {
     /** A request to a store or to the placement driver is being retried or hedged. */
     default void requestRetried() {}
 
+    /**
+     * The client has changed its route to a server.
+     *
+     * @param relayed true if the new route leads through another server, and false if it is direct
+     */
+    default void routeChanged(boolean relayed) {}
+
     /** An automatically renewed lease has been lost. */
     default void leaseLost() {}
 

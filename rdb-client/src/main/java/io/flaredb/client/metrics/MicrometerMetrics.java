@@ -29,6 +29,8 @@ public final class MicrometerMetrics implements ClientMetrics {
     private final Tags tags;
     private final LongAdder inFlight = new LongAdder();
     private final Counter retries;
+    private final Counter routeFallbacks;
+    private final Counter routeRecoveries;
     private final Counter lostLeases;
     private final LongAdder watches = new LongAdder();
     private final Counter watchEvents;
@@ -56,6 +58,14 @@ public final class MicrometerMetrics implements ClientMetrics {
                         .description("Requests that were retried or hedged")
                         .tags(tags)
                         .register(registry);
+        this.routeFallbacks =
+                counter(
+                        "flaredb.client.route.fallbacks",
+                        "Changes to a route through another server");
+        this.routeRecoveries =
+                counter(
+                        "flaredb.client.route.recoveries",
+                        "Returns to the direct route to a server");
         this.watchEvents = counter("flaredb.client.watch.events", "Events that watches delivered");
         this.watchResyncs =
                 counter("flaredb.client.watch.resyncs", "Resync events that watches delivered");
@@ -89,6 +99,11 @@ public final class MicrometerMetrics implements ClientMetrics {
     @Override
     public void requestRetried() {
         retries.increment();
+    }
+
+    @Override
+    public void routeChanged(boolean relayed) {
+        (relayed ? routeFallbacks : routeRecoveries).increment();
     }
 
     @Override

@@ -183,6 +183,13 @@ final class PdConnection implements PdLocator.Transport {
         channels.reconnect(HostAndPort.fromString(address));
     }
 
+    /** See {@link ChannelPool#searchRoute}. The future reports false at the deadline. */
+    CompletableFuture<Boolean> searchRoute(String address, Deadline deadline) {
+        CompletableFuture<Boolean> relayed = channels.searchRoute(HostAndPort.fromString(address));
+        timer.after(deadline.remainingNanos(), () -> relayed.complete(false));
+        return relayed;
+    }
+
     /** Returns the failure for a response from another cluster, or null if the ID is right. */
     @Nullable RuntimeException checkClusterId(String address, long clusterId) {
         long expected = locator.clusterId();

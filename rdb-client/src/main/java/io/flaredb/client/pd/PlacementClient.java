@@ -120,7 +120,7 @@ public final class PlacementClient {
                     for (PdMember member : info.getMembersList()) {
                         all =
                                 all.thenCombine(
-                                        probe(member),
+                                        probeAnyRoute(member, deadline),
                                         (others, own) ->
                                                 Stream.concat(others.stream(), own.stream())
                                                         .toList());
@@ -129,11 +129,28 @@ public final class PlacementClient {
                 });
     }
 
-    private CompletableFuture<Optional<String>> probe(PdMember member) {
+    /** A member that only this client cannot reach is not a problem of the cluster. */
+    private CompletableFuture<Optional<String>> probeAnyRoute(PdMember member, Deadline deadline) {
+        CompletableFuture<Optional<String>> first = probe(member, MEMBER_PROBE_NANOS);
+        return first.thenCompose(problem ->
+                problem.isEmpty()
+                        ? first
+                        : connection
+                                .searchRoute(member.getAddress(), deadline)
+                                .thenCompose(relayed ->
+                                        relayed
+                                                ? probe(
+                                                        member,
+                                                        Math.min(
+                                                                MEMBER_PROBE_NANOS,
+                                                                deadline.remainingNanos()))
+                                                : first));
+    }
+
+    private CompletableFuture<Optional<String>> probe(PdMember member, long timeoutNanos) {
         String name =
                 "PD member " + Long.toUnsignedString(member.getId()) + " at " + member.getAddress();
-        return Futures.started(
-                        () -> connection.clusterInfo(member.getAddress(), MEMBER_PROBE_NANOS))
+        return Futures.started(() -> connection.clusterInfo(member.getAddress(), timeoutNanos))
                 .handle((info, error) -> {
                     if (error != null) {
                         return Optional.of(name + " does not respond");

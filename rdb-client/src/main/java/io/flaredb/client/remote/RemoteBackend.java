@@ -28,6 +28,7 @@ import io.flaredb.client.spi.WatchTransport;
 import io.flaredb.client.transport.Addresses;
 import io.flaredb.client.transport.ChannelPool;
 import io.flaredb.client.transport.ClientIdentity;
+import io.flaredb.client.transport.RouteSelector;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.proto.kv.RequestId;
 import java.util.List;
@@ -72,11 +73,16 @@ public final class RemoteBackend implements Backend {
      * Creates the backend. Connections are opened on first use.
      *
      * @param endpoints a comma-separated list of "host:port"
+     * @param endpointsOnly whether to connect to no other address
      * @param timer must remain open until this backend is closed
      * @throws InvalidRequestException if an address is malformed
      */
     public RemoteBackend(
-            String endpoints, ClientIdentity identity, ClientMetrics metrics, Timer timer) {
+            String endpoints,
+            boolean endpointsOnly,
+            ClientIdentity identity,
+            ClientMetrics metrics,
+            Timer timer) {
         // Parse before creating anything that must be closed.
         List<HostAndPort> addresses = Addresses.parseList(endpoints);
         this.channels = new ChannelPool(identity);
@@ -119,6 +125,16 @@ public final class RemoteBackend implements Backend {
         this.recovery = new RecoveryClient(placement, retry);
         this.storeAdmin = new StoreAdmin(placement, channels, retry);
         this.timestamps = new TimestampStream(placement, timer);
+        RouteSelector.install(
+                new RouteSelector.Pools(
+                        coordinationChannels,
+                        pdChannels,
+                        List.of(coordinationChannels, pdChannels, channels, watchChannels)),
+                addresses,
+                endpointsOnly,
+                placement::cachedClusterId,
+                metrics,
+                timer);
         identity.poll(timer);
     }
 

@@ -40,6 +40,10 @@ final class StoreAdmin {
         return placement
                 .stores(lookup)
                 .thenApply(stores -> ClusterInfoMapper.requireStore(stores, storeId))
+                // The rejection of another server at the store's address would not be retried.
+                .thenCompose(store ->
+                        channels.searchRoute(Addresses.parse(store.address()))
+                                .thenApply(relayed -> store))
                 .thenCompose(store ->
                         placement
                                 .clusterId(lookup)

@@ -3,6 +3,7 @@ package io.flaredb.client.transport;
 import com.google.common.net.HostAndPort;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.proto.connect.PdLocator;
+import java.net.InetSocketAddress;
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.util.List;
@@ -52,6 +53,10 @@ public final class Addresses {
             throw new InvalidRequestException(String.valueOf(e.getMessage()), e);
         }
         return addresses.stream().map(Addresses::parse).toList();
+    }
+
+    static InetSocketAddress unresolved(HostAndPort address) {
+        return InetSocketAddress.createUnresolved(address.getHost(), address.getPort());
     }
 
     private static InvalidRequestException malformed(String text, @Nullable Throwable cause) {

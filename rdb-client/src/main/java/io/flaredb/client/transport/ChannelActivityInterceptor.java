@@ -34,6 +34,15 @@ final class ChannelActivityInterceptor implements ClientInterceptor {
     private volatile long lastBulkReadNanos = lastReceivedNanos;
     private long bytesSinceMessage; // event loop only
     private volatile boolean broken;
+    private final Context.CancellableContext streams = Context.ROOT.withCancellation();
+
+    /** Fails the channel's streams, so that their owners reopen them. Unary calls continue. */
+    void cancelStreams() {
+        streams.cancel(
+                Status.UNAVAILABLE
+                        .withDescription("the client has changed its route")
+                        .asException());
+    }
 
     /** Returns a handler that records the reads of one of the channel's sockets. */
     ChannelHandler newSocketObserver() {
@@ -85,7 +94,9 @@ final class ChannelActivityInterceptor implements ClientInterceptor {
     @Override
     public <Q, R> ClientCall<Q, R> interceptCall(
             MethodDescriptor<Q, R> method, CallOptions options, Channel next) {
-        Context callerContext = Context.ROOT.attach();
+        Context context =
+                method.getType() == MethodDescriptor.MethodType.UNARY ? Context.ROOT : streams;
+        Context callerContext = context.attach();
         try {
             return new SimpleForwardingClientCall<>(next.newCall(method, options)) {
                 @Override
@@ -100,7 +111,7 @@ final class ChannelActivityInterceptor implements ClientInterceptor {
                 }
             };
         } finally {
-            Context.ROOT.detach(callerContext);
+            context.detach(callerContext);
         }
     }
 

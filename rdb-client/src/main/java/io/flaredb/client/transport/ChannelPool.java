@@ -3,18 +3,23 @@ package io.flaredb.client.transport;
 import com.google.common.net.HostAndPort;
 import io.flaredb.client.retry.Deadline;
 import io.flaredb.proto.connect.HostResolver;
+import io.flaredb.proto.tunnel.CheckRouteResponse;
 import io.grpc.ChannelCredentials;
 import io.grpc.ConnectivityState;
 import io.grpc.ManagedChannel;
+import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.netty.shaded.io.netty.channel.EventLoop;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
 import java.util.concurrent.RejectedExecutionException;
@@ -48,8 +53,14 @@ public final class ChannelPool implements AutoCloseable {
      */
     private static final Duration IDLE_TIMEOUT = Duration.ofMinutes(10);
 
-    /** How long a connection with a replaced identity stays open for the requests in its queues. */
+    /**
+     * How long a connection with a replaced identity or route stays open for the requests in its
+     * queues.
+     */
     private static final Duration DRAIN_TIME = Duration.ofSeconds(5);
+
+    /** A connection that has received data this recently is drained when its route changes. */
+    private static final Duration RECENT_DATA = Duration.ofMillis(250);
 
     /** Keeps the requests on the batch stream below their default per-attempt timeout. */
     private static final Duration MEDIUM_TARGET_DELAY = Duration.ofMillis(250);
@@ -67,9 +78,11 @@ public final class ChannelPool implements AutoCloseable {
     private final Set<Connection> draining = ConcurrentHashMap.newKeySet();
     private final ClientIdentity identity;
     private final Duration idleTimeout;
+    private volatile @Nullable RouteSelector routes; // null if all connections are direct
     private volatile boolean closed;
 
     private record Connection(
+            @Nullable HostAndPort relay,
             ManagedChannel channel,
             RequestBatcher batcher,
             CongestionWindow mediumRequests,
@@ -79,6 +92,10 @@ public final class ChannelPool implements AutoCloseable {
             IdentityInterceptor identity) {
         boolean isUsable() {
             return !activity.isBroken() && identity.isCurrent();
+        }
+
+        boolean isConnected() {
+            return channel.getState(false) == ConnectivityState.READY;
         }
 
         /** Shuts down gracefully; in-flight calls continue. */
@@ -180,19 +197,20 @@ public final class ChannelPool implements AutoCloseable {
         if (existing.activity().isBroken()) {
             existing.retire();
         } else {
-            retireAfterDraining(existing);
+            retireAfterDraining(existing, () -> {});
         }
         return open(address);
     }
 
     /** An immediate shutdown would fail the queued requests as if the server were unavailable. */
     @SuppressWarnings("FutureReturnValueIgnored") // close() shuts down the draining connections
-    private void retireAfterDraining(Connection connection) {
+    private void retireAfterDraining(Connection connection, Runnable onRetired) {
         draining.add(connection);
         try {
             loops.schedule(
                     () -> {
                         connection.retire();
+                        onRetired.run();
                         draining.remove(connection);
                     },
                     DRAIN_TIME.toNanos(),
@@ -203,17 +221,51 @@ public final class ChannelPool implements AutoCloseable {
     }
 
     private Connection open(HostAndPort address) {
-        EventLoop loop = loops.next();
+        RouteSelector selector = routes;
+        HostAndPort relay = selector == null ? null : selector.relayOf(address);
+        Connection connection = open(address, loops.next(), relay, null);
+        if (selector != null) {
+            new RouteMonitor(selector, address, connection.channel(), relay == null).observe();
+        }
+        return connection;
+    }
+
+    /**
+     * Creates a connection that is not in the pool.
+     *
+     * @param relay null for the direct route
+     * @param relayChannel see {@link #newTunnel}
+     */
+    private Connection open(
+            HostAndPort address,
+            EventLoop loop,
+            @Nullable HostAndPort relay,
+            io.grpc.@Nullable Channel relayChannel) {
         ChannelActivityInterceptor activity = new ChannelActivityInterceptor();
         HostResolver resolver =
                 new HostResolver(address.getHost(), address.getPort(), new CacheBypassingLookup());
         ConnectProgress progress = new ConnectProgress(resolver);
         IdentityInterceptor authentication = new IdentityInterceptor(identity);
-        ManagedChannel channel =
-                resolver.install(builder(address, loop, progress, activity))
-                        .intercept(authentication, activity)
-                        .build();
+        NettyChannelBuilder builder =
+                relay == null
+                        ? resolver.install(
+                                NettyChannelBuilder.forTarget(
+                                        Addresses.target(address), identity.credentials()))
+                        : NettyChannelBuilder.forAddress(
+                                Addresses.unresolved(address), identity.credentials());
+        builder.eventLoopGroup(loop)
+                .channelFactory(() -> {
+                    Channel socket =
+                            relay == null
+                                    ? new NioSocketChannel()
+                                    : newTunnel(address, loop, relay, relayChannel);
+                    socket.pipeline()
+                            .addFirst(activity.newSocketObserver(), progress.newSocketObserver());
+                    return socket;
+                });
+        ManagedChannel channel = configure(builder).intercept(authentication, activity).build();
         return new Connection(
+                relay,
                 channel,
                 new RequestBatcher(
                         loop,
@@ -227,19 +279,26 @@ public final class ChannelPool implements AutoCloseable {
                 authentication);
     }
 
-    private NettyChannelBuilder builder(
+    /**
+     * Creates the socket for one attempt to connect through a relay.
+     *
+     * @param relayChannel if null, the tunnel gets its own connection to the relay. It then does
+     *     not wait behind the data of another tunnel, and reconnecting replaces both connections.
+     */
+    private Channel newTunnel(
             HostAndPort address,
             EventLoop loop,
-            ConnectProgress progress,
-            ChannelActivityInterceptor activity) {
-        return NettyChannelBuilder.forTarget(Addresses.target(address), identity.credentials())
-                .eventLoopGroup(loop)
-                .channelFactory(() -> {
-                    Channel socket = progress.newSocket();
-                    socket.pipeline().addFirst(activity.newSocketObserver());
-                    return socket;
-                })
-                .proxyDetector(target -> null) // ignore the JVM's HTTPS proxy
+            HostAndPort relay,
+            io.grpc.@Nullable Channel relayChannel) {
+        if (relayChannel != null) {
+            return new TunnelSocket(address, relay, relayChannel, () -> {});
+        }
+        ManagedChannel own = open(relay, loop, null, null).channel();
+        return new TunnelSocket(address, relay, own, own::shutdownNow);
+    }
+
+    private static NettyChannelBuilder configure(NettyChannelBuilder builder) {
+        return builder.proxyDetector(target -> null) // ignore the JVM's HTTPS proxy
                 .directExecutor() // response handlers do not block
                 .maxInboundMessageSize(MAX_MESSAGE_BYTES)
                 .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_TIMEOUT_MILLIS)
@@ -249,9 +308,103 @@ public final class ChannelPool implements AutoCloseable {
                 .keepAliveWithoutCalls(true);
     }
 
-    /** Adds the state of the connection to the failure of a request that could not be sent. */
-    public CallFailedException explain(HostAndPort address, CallFailedException failed) {
+    void routeWith(RouteSelector selector) {
+        routes = selector;
+    }
+
+    /** Calls CheckRoute on a temporary connection. */
+    CompletableFuture<CheckRouteResponse> probe(
+            HostAndPort address,
+            @Nullable HostAndPort relay,
+            io.grpc.@Nullable Channel relayChannel) {
+        Connection connection = open(address, loops.next(), relay, relayChannel);
+        draining.add(connection);
+        if (closed) {
+            connection.channel().shutdownNow();
+        }
+        return RouteSelector.checkRoute(connection.channel(), address)
+                .whenComplete((response, error) -> {
+                    connection.channel().shutdownNow();
+                    draining.remove(connection);
+                });
+    }
+
+    /** Returns the established direct channel to a server, or null if there is none. */
+    @Nullable ManagedChannel directChannel(HostAndPort address) {
         Connection connection = connections.get(address);
+        return connection != null
+                        && connection.relay() == null
+                        && connection.isUsable()
+                        && connection.isConnected()
+                ? connection.channel()
+                : null;
+    }
+
+    boolean isInUse(HostAndPort address) {
+        Connection connection = connections.get(address);
+        return connection != null
+                && (connection.activity().hasSentWithin(idleTimeout.toNanos())
+                        || connection.activity().hasReceivedWithin(idleTimeout.toNanos()));
+    }
+
+    /**
+     * Removes a connection that has another route. If that route has failed, its calls fail
+     * immediately, so that they are retried on the new one.
+     */
+    void onRouteChanged(HostAndPort address, @Nullable HostAndPort relay) {
+        // Unlike get(), this waits for a connection that is being opened on the previous route.
+        Connection old = connections.compute(address, (key, existing) -> existing);
+        if (old == null
+                || Objects.equals(old.relay(), relay)
+                || !connections.remove(address, old)) {
+            return;
+        }
+        if (relay == null
+                || (old.isConnected()
+                        && old.activity().nanosSinceProgress(true) < RECENT_DATA.toNanos())) {
+            retireAfterDraining(old, old.activity()::cancelStreams);
+        } else {
+            old.channel().shutdownNow();
+        }
+    }
+
+    /**
+     * Looks for a working route to a server, for a caller that does not retry by itself.
+     *
+     * @return a future that reports, within two seconds, whether the server is now relayed
+     */
+    public CompletableFuture<Boolean> searchRoute(HostAndPort address) {
+        RouteSelector selector = routes;
+        return selector == null
+                ? CompletableFuture.completedFuture(false)
+                : selector.search(address);
+    }
+
+    private void suspectRoute(HostAndPort address) {
+        RouteSelector selector = routes;
+        if (selector != null) {
+            selector.suspect(address);
+        }
+    }
+
+    /**
+     * Adds the state of the connection to the failure of a request that could not be sent. A failed
+     * handshake becomes retryable while a relay may still lead to the right server.
+     */
+    public CallFailedException explain(HostAndPort address, CallFailedException failed) {
+        RouteSelector selector = routes;
+        if (selector != null && failed.isHandshakeFailure()) {
+            selector.suspect(address);
+            if (selector.isUndecided(address)) {
+                return new CallFailedException(Status.UNAVAILABLE, false, failed.describe());
+            }
+        }
+        Connection connection = connections.get(address);
+        if (connection != null
+                && !failed.maybeSent()
+                && ErrorClassifier.isDenial(failed.status())) {
+            connection.channel().resetConnectBackoff(); // gRPC would repeat the denial of a relay
+        }
         return connection == null ? failed : failed.explainedBy(connection.progress());
     }
 
@@ -270,8 +423,7 @@ public final class ChannelPool implements AutoCloseable {
     /** Returns whether the connection to a server is established. */
     public boolean isConnected(HostAndPort address) {
         Connection connection = connections.get(address);
-        return connection != null
-                && connection.channel().getState(false) == ConnectivityState.READY;
+        return connection != null && connection.isConnected();
     }
 
     /** Returns whether a message was received from a server within this period. */
@@ -294,6 +446,9 @@ public final class ChannelPool implements AutoCloseable {
      */
     public void retryConnecting(HostAndPort address) {
         channel(address).resetConnectBackoff();
+        if (!isConnected(address)) {
+            suspectRoute(address);
+        }
     }
 
     /**
@@ -302,6 +457,7 @@ public final class ChannelPool implements AutoCloseable {
      * is healthy, this replaces a half-open connection.
      */
     public void reconnect(HostAndPort address) {
+        suspectRoute(address);
         ManagedChannel channel = channel(address);
         if (channel.getState(false) == ConnectivityState.READY) {
             channel.enterIdle();

@@ -2,11 +2,10 @@ package io.flaredb.client.transport;
 
 import io.flaredb.proto.connect.ConnectFailures;
 import io.flaredb.proto.connect.HostResolver;
-import io.grpc.netty.shaded.io.netty.channel.Channel;
 import io.grpc.netty.shaded.io.netty.channel.ChannelDuplexHandler;
+import io.grpc.netty.shaded.io.netty.channel.ChannelHandler;
 import io.grpc.netty.shaded.io.netty.channel.ChannelHandlerContext;
 import io.grpc.netty.shaded.io.netty.channel.ChannelPromise;
-import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import java.net.SocketAddress;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -36,11 +35,9 @@ final class ConnectProgress {
         this.resolver = resolver;
     }
 
-    /** Creates the socket for a connection attempt. */
-    Channel newSocket() {
-        Channel socket = new NioSocketChannel();
-        socket.pipeline().addFirst(new SocketObserver());
-        return socket;
+    /** Returns a handler for the socket of one connection attempt. */
+    ChannelHandler newSocketObserver() {
+        return new SocketObserver();
     }
 
     /** Explains the timeout of an unsent request, as a phrase that follows the server's name. */

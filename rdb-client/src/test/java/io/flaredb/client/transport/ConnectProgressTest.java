@@ -16,6 +16,7 @@ import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -57,7 +58,11 @@ class ConnectProgressTest {
             resolver.install(NettyChannelBuilder.forAddress("pd.example", server.getLocalPort()))
                     .usePlaintext()
                     .eventLoopGroup(loop)
-                    .channelFactory(progress::newSocket)
+                    .channelFactory(() -> {
+                        NioSocketChannel socket = new NioSocketChannel();
+                        socket.pipeline().addFirst(progress.newSocketObserver());
+                        return socket;
+                    })
                     .build();
 
     ConnectProgressTest() throws IOException {}

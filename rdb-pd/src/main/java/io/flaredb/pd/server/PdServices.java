@@ -5,6 +5,7 @@ import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.tunnel.TunnelService;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.BindableService;
 import java.time.Duration;
@@ -50,6 +51,16 @@ public final class PdServices {
 
     public List<BindableService> all() {
         return List.of(forwarder.wrap(service), forwarder.wrap(new AuthService(node)), membership);
+    }
+
+    /** Allows tunnels to the members and stores that the node knows. */
+    public void describeClusterTo(TunnelService tunnels) {
+        tunnels.addView(
+                node::clusterId,
+                address ->
+                        node.state().storeAt(address) != null
+                                || node.info().getMembersList().stream()
+                                        .anyMatch(member -> member.getAddress().equals(address)));
     }
 
     /** Makes the server's health service report a member that knows no leader. */

@@ -17,6 +17,7 @@ import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.auth.PolicyReceiver;
 import io.flaredb.rpc.peer.PeerMonitor;
+import io.flaredb.rpc.tunnel.TunnelService;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -158,6 +159,7 @@ public final class PlacementDriverServer implements AutoCloseable {
                     new AddressVerifier(options.environment().channelCredentials());
             rpc.add(verifier.service());
             peers.start(rpc, address.advertised());
+            services.describeClusterTo(TunnelService.serve(rpc, address));
             // The member persists the policy when it applies the Raft log.
             rpc.add(
                     new PolicyReceiver(

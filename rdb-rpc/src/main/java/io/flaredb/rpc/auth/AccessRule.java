@@ -15,6 +15,7 @@ import io.flaredb.proto.recovery.PdRecoveryGrpc;
 import io.flaredb.proto.recovery.StoreCheckpointGrpc;
 import io.flaredb.proto.region.FlareRegionGrpc;
 import io.flaredb.proto.region.FlareStoreGrpc;
+import io.flaredb.proto.tunnel.TunnelGrpc;
 import io.grpc.MethodDescriptor;
 import io.grpc.health.v1.HealthGrpc;
 import io.grpc.reflection.v1.ServerReflectionGrpc;
@@ -55,8 +56,11 @@ public enum AccessRule {
                 PlacementDriverGrpc.getGetConfigMethod(),
                 PlacementDriverGrpc.getListSchedulersMethod(),
                 FlareRegionGrpc.getCheckWritableMethod(),
+                TunnelGrpc.getCheckRouteMethod(),
                 AuthGrpc.getWhoAmIMethod());
         KEYS.appliesTo(FlareKvGrpc.getBatchCommandsMethod());
+        // The target of a tunnel checks each call inside it.
+        KEYS.appliesTo(TunnelGrpc.getOpenTunnelMethod());
         KEYS.appliesTo(FlareWatchGrpc.getWatchMethod(), FlareWatchGrpc.getWatchRegionMethod());
         KvMethod.values().forEach(method -> KEYS.appliesTo(method.descriptor()));
         ADMIN.appliesTo(

@@ -43,6 +43,11 @@ public final class StoreAddressCache implements StoreAddresses {
         }
     }
 
+    /** Returns whether a store advertises this "host:port". */
+    public boolean contains(String address) {
+        return addresses.values().stream().anyMatch(known -> known.toString().equals(address));
+    }
+
     @Override
     public @Nullable HostAndPort of(long storeId) {
         return addresses.get(storeId);

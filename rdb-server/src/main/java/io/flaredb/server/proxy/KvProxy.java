@@ -110,6 +110,7 @@ public final class KvProxy implements RequestForwarder, AutoCloseable {
                         endpoints.stream()
                                 .map(HostAndPort::toString)
                                 .collect(Collectors.joining(",")),
+                        /* endpointsOnly= */ false,
                         new ClientIdentity(credentials, null),
                         ClientMetrics.NONE,
                         timer);

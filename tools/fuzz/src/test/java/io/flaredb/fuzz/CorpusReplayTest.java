@@ -79,7 +79,8 @@ class CorpusReplayTest {
                         "PlacementDriver",
                         "Raft",
                         "PdRecovery",
-                        "StoreCheckpoint");
+                        "StoreCheckpoint",
+                        "Tunnel");
     }
 
     private static void replay(FuzzHarness harness, String name, byte[] input) {

@@ -18,6 +18,7 @@ import io.flaredb.fuzz.rpc.RaftRpcTarget;
 import io.flaredb.fuzz.rpc.RegionRpcTarget;
 import io.flaredb.fuzz.rpc.StoreAdminRpcTarget;
 import io.flaredb.fuzz.rpc.StoreCheckpointRpcTarget;
+import io.flaredb.fuzz.rpc.TunnelRpcTarget;
 import io.flaredb.fuzz.rpc.WatchRpcTarget;
 import io.flaredb.kv.session.SessionsTarget;
 import io.flaredb.pd.driver.PdMetadataTarget;
@@ -45,6 +46,7 @@ final class FuzzTargets {
         TARGETS.put("member-rpc", PdMembershipRpcTarget::new);
         TARGETS.put("ping-rpc", PeerProbeRpcTarget::new);
         TARGETS.put("probe-rpc", AddressProbeRpcTarget::new);
+        TARGETS.put("tunnel-rpc", TunnelRpcTarget::new);
         TARGETS.put("init-rpc", ClusterInitRpcTarget::new);
         TARGETS.put("checkpoint-rpc", StoreCheckpointRpcTarget::new);
         TARGETS.put("recovery-rpc", PdRecoveryRpcTarget::new);

@@ -1,0 +1,54 @@
+package io.flaredb.fuzz.rpc;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Message;
+import io.flaredb.proto.tunnel.CheckRouteRequest;
+import io.flaredb.proto.tunnel.TunnelGrpc;
+import io.flaredb.rpc.HostAndPort;
+import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.rpc.tunnel.TunnelService;
+import io.grpc.InsecureServerCredentials;
+import io.grpc.MethodDescriptor;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/** Fuzzes the service in {@code tunnelpb.proto}. Its tunnels can lead only to the server itself. */
+public final class TunnelRpcTarget extends RpcTarget {
+    private static final HostAndPort ADVERTISED = HostAndPort.parse("node:1");
+
+    private @Nullable RpcServer server;
+
+    public TunnelRpcTarget(Path directory) {
+        super(TunnelGrpc.getServiceDescriptor(), directory);
+    }
+
+    @Override
+    HostAndPort start(Path dataDirectory) {
+        server = RpcServer.start(ANY_PORT, InsecureServerCredentials.create(), List.of(), TIMEOUT);
+        TunnelService.serve(server, new ServerAddress(server.address(), ADVERTISED));
+        return server.address();
+    }
+
+    @Override
+    void stop() {
+        Objects.requireNonNull(server).close();
+    }
+
+    @Override
+    List<Message> samples(MethodDescriptor<?, ?> method) {
+        return SampleRequests.of(
+                method, Map.of("address", ADVERTISED.toString(), "data", ByteString.EMPTY));
+    }
+
+    @Override
+    void call(MethodDescriptor<?, ?> method, List<byte[]> requests) {
+        checkedCall(method, requests);
+        TunnelGrpc.newBlockingStub(client().channel())
+                .withDeadlineAfter(TIMEOUT)
+                .checkRoute(CheckRouteRequest.getDefaultInstance());
+    }
+}
