@@ -46,7 +46,10 @@ class UnusableCertificateTest {
         "$P256, ed25519, P-256 or P-384",
         "$P256, rsa:1024, 2048",
         "$P256, $P256 -addext keyUsage=keyAgreement, digitalSignature",
-        "ed25519, $P256, fails a TLS handshake",
+        "ed25519, $P256, signature of type Ed25519",
+        "$P256, $P256 -sha1, signature of type SHA1",
+        "rsa:1024, $P256, whose key is not supported",
+        "$EC:secp256k1, $P256, whose key is not supported",
         "$P256, $P256 -addext nsComment=$(printf %040000d 0), fails a TLS handshake"
     })
     void nodeRejectsItAtTheCheckAtStartAndAtAReload(String issuer, String leaf, String message)
@@ -80,12 +83,14 @@ class UnusableCertificateTest {
 
     @ParameterizedTest
     @CsvSource({
-        "$EC:P-521, P-256 or P-384",
-        "$P256 -addext keyUsage=keyAgreement, digitalSignature",
-        "$P256 -addext extendedKeyUsage=serverAuth, clientAuth"
+        "$P256, $EC:P-521, P-256 or P-384",
+        "ed25519, $P256, signature of type Ed25519",
+        "$P256, $P256 -addext keyUsage=keyAgreement, digitalSignature",
+        "$P256, $P256 -addext extendedKeyUsage=serverAuth, clientAuth"
     })
-    void clientRejectsItBeforeConnecting(String leaf, String message) throws Exception {
-        issue("$P256", leaf);
+    void clientRejectsItBeforeConnecting(String issuer, String leaf, String message)
+            throws Exception {
+        issue(issuer, leaf);
 
         assertRejected("raw get k --endpoints=127.0.0.1:1 --timeout=1s", message);
     }

@@ -4,6 +4,7 @@ import io.flaredb.proto.tls.NotANodeException;
 import io.grpc.Status;
 import java.net.ConnectException;
 import java.net.UnknownHostException;
+import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
 /** Names the reason why a gRPC channel could not connect. */
@@ -35,6 +36,14 @@ public final class ConnectFailures {
         TlsFailure tls = TlsFailure.of(status);
         if (tls != null) {
             return tls.description();
+        }
+        for (Throwable t = status.getCause(); t != null; t = t.getCause()) {
+            if (t instanceof SSLException) {
+                return "TLS error (%s); check the certificates and the server's log"
+                        .formatted(
+                                String.valueOf(t.getMessage())
+                                        .replaceFirst(".*OPENSSL_internal:", ""));
+            }
         }
         // gRPC appends a dump of Netty's pipeline to this description.
         return String.valueOf(status.getDescription())

@@ -11,16 +11,20 @@ import java.security.interfaces.RSAPublicKey;
 import java.security.spec.ECGenParameterSpec;
 import java.security.spec.ECParameterSpec;
 import java.util.List;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
- * Checks the key type and the usages of a process's own certificate. The checks need no handshake,
- * so they do not delay a short-lived client. They throw {@link TlsFileException}.
+ * Checks the key type, the usages and the CAs of a process's own certificate. The checks need no
+ * handshake, so they do not delay a short-lived client. They throw {@link TlsFileException}.
  */
 public final class CertificateRequirements {
     /** The key types that BoringSSL, the JDK, OpenSSL and Go all accept by default. */
     public static final String SUPPORTED_KEYS =
             "the supported key types are RSA with 2048 to 8192 bits, and EC on the curve P-256 or P-384";
 
+    private static final Pattern SIGNATURES =
+            Pattern.compile("(?i)SHA(256|384|512)with(RSA|ECDSA)|RSASSA-PSS");
     private static final int MIN_RSA_BITS = 2048;
     private static final int MAX_RSA_BITS = 8192;
     private static final int DIGITAL_SIGNATURE = 0;
@@ -45,6 +49,35 @@ public final class CertificateRequirements {
      */
     public static void checkServer(Path file, X509Certificate certificate) {
         checkExtendedUsage(file, certificate, SERVER_AUTH, "serverAuth");
+    }
+
+    /** Checks the signatures and the CA keys of a chain, up to its first trusted CA. */
+    static void checkIssuers(
+            Path file, List<X509Certificate> chain, List<X509Certificate> trusted) {
+        for (X509Certificate certificate : chain) {
+            if (trusted.contains(certificate)) {
+                return;
+            }
+            if (!SIGNATURES.matcher(certificate.getSigAlgName()).matches()) {
+                throw invalid(
+                        file,
+                        "has a signature of type %s from '%s'; use a CA that signs with RSA or ECDSA, and SHA-256, SHA-384 or SHA-512; %s"
+                                .formatted(
+                                        certificate.getSigAlgName(),
+                                        certificate.getIssuerX500Principal(),
+                                        SUPPORTED_KEYS));
+            }
+            PublicKey key = certificate.getPublicKey();
+            if ((key instanceof RSAPublicKey rsa && rsa.getModulus().bitLength() < MIN_RSA_BITS)
+                    || (key instanceof ECPublicKey ec
+                            && Stream.of("secp256r1", "secp384r1", "secp521r1")
+                                    .noneMatch(curve -> isOnCurve(ec, curve)))) {
+                throw invalid(
+                        file,
+                        "contains the CA '%s', whose key is not supported; %s"
+                                .formatted(certificate.getSubjectX500Principal(), SUPPORTED_KEYS));
+            }
+        }
     }
 
     private static void checkKeyType(Path file, PublicKey key) {

@@ -34,6 +34,7 @@ public final class TlsMaterial {
         this.chain = files.size() > 1 ? files.get(1).certificates() : List.of();
         if (!chain.isEmpty()) {
             CertificateRequirements.checkClient(files.get(1).path(), chain.get(0));
+            CertificateRequirements.checkIssuers(files.get(1).path(), chain, authorities);
         }
         this.key = files.size() > 1 ? files.get(2).privateKeyOf(files.get(1)) : null;
         this.trustManager = trustManagerAt(null);

@@ -94,7 +94,11 @@ public final class HeartbeatScheduler implements AutoCloseable {
                 isOutage ? "cannot send heartbeats to the placement driver" : "heartbeat failed";
         if (!problem.equals(reportedProblem)
                 && (!isOutage || now - failingSinceNanos >= GRACE_NANOS)) {
-            log.warn("{}; the store keeps serving: {}", problem, failure.getMessage());
+            log.warn(
+                    "{}; the store keeps serving: {}{}",
+                    problem,
+                    failure.getMessage(),
+                    isOutage ? "; if this persists, run 'flaredb health'" : "");
             reportedProblem = problem;
         }
     }
