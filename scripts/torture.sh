@@ -29,7 +29,7 @@
 #   4  no violation was found, but the check of some keys was inconclusive
 set -euo pipefail
 
-known_faults="kill pause power partition clock disk-full io-error flip transfer membership snapshot compact pd lose decommission rotate"
+known_faults="kill pause power partition closed-port client-partition clock disk-full io-error flip transfer membership snapshot compact pd lose decommission rotate"
 seed=$(($(date +%s%N) / 1000)) minutes=6 faults=all servers=3 regions=4 clients=4 rate=400 reads= tls= report=
 
 usage() {
@@ -108,7 +108,7 @@ run=("$java_home/bin/java"
 network_setup=()
 isolate=(unshare --mount --pid --fork --kill-child --mount-proc)
 # A new network namespace is empty, and its loopback interface is down.
-if [[ ,$faults, == *,all,* || ,$faults, == *,partition,* ]] && command -v ip >/dev/null && command -v nft >/dev/null; then
+if [[ ,$faults, =~ ,(all|partition|closed-port|client-partition), ]] && command -v ip >/dev/null && command -v nft >/dev/null; then
     isolate+=(--net)
     network_setup=(sh -c 'ip link set lo up && exec "$@"' sh)
 fi

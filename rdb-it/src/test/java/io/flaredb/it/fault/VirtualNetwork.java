@@ -54,6 +54,9 @@ public final class VirtualNetwork implements AutoCloseable {
     @GuardedBy("this")
     private final Map<Integer, Integer> lossPercents = new HashMap<>();
 
+    @GuardedBy("this")
+    private final Map<Integer, Integer> closedPorts = new HashMap<>();
+
     private record BlockedLink(int from, int to) {}
 
     private VirtualNetwork() {}
@@ -225,10 +228,17 @@ public final class VirtualNetwork implements AutoCloseable {
         apply(node);
     }
 
-    /** Removes all partitions and packet loss. */
+    /** Drops the packets that other hosts send to a node's port. Its outgoing connections work. */
+    public synchronized void closePort(int node, int port) {
+        closedPorts.put(node, port);
+        apply(node);
+    }
+
+    /** Removes all partitions and packet loss, and opens all ports. */
     public synchronized void heal() {
         blockedLinks.clear();
         lossPercents.clear();
+        closedPorts.clear();
         endpoints().forEach(this::apply);
     }
 
@@ -256,6 +266,11 @@ public final class VirtualNetwork implements AutoCloseable {
                         "add rule ip flare inbound ip saddr %s counter drop"
                                 .formatted(host(cut.from())));
             }
+        }
+        if (closedPorts.containsKey(endpoint)) {
+            rules.add(
+                    "add rule ip flare inbound iifname != lo tcp dport %d counter drop"
+                            .formatted(closedPorts.get(endpoint)));
         }
         int loss = lossPercents.getOrDefault(endpoint, 0);
         if (loss > 0) {

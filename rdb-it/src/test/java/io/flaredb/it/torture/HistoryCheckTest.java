@@ -90,7 +90,7 @@ class HistoryCheckTest {
     }
 
     private Verdict verdict(HistoryCheck verdicts) {
-        OperationStats stats = new OperationStats(1);
+        OperationStats stats = new OperationStats();
         TortureReport report =
                 new TortureReport(
                         TortureOptions.parse(List.of()),

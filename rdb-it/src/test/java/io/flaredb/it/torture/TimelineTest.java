@@ -8,7 +8,7 @@ import io.flaredb.it.torture.workload.OperationStats;
 import org.junit.jupiter.api.Test;
 
 class TimelineTest {
-    private final Timeline timeline = new Timeline(new OperationStats(1));
+    private final Timeline timeline = new Timeline(new OperationStats());
 
     @Test
     void logsButDoesNotCountFaultWithoutEffect() {

@@ -1,13 +1,16 @@
 package io.flaredb.it.torture;
 
+import io.flaredb.bytes.Bytes;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.it.torture.Recovery.NotRecoveredException;
 import io.flaredb.it.torture.TortureReport.Verdict;
 import io.flaredb.it.torture.cluster.TortureCluster;
 import io.flaredb.it.torture.nemesis.FaultPlan;
+import io.flaredb.it.torture.verdict.AvailabilityAudit;
 import io.flaredb.it.torture.verdict.ProblemLog;
 import io.flaredb.it.torture.workload.CoordinationWorkload;
+import io.flaredb.it.torture.workload.KeyPool;
 import io.flaredb.it.torture.workload.OperationStats;
 import io.flaredb.it.torture.workload.StaticDataSet;
 import io.flaredb.it.torture.workload.TimestampWorkload;
@@ -21,7 +24,9 @@ import java.nio.file.SimpleFileVisitor;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
@@ -149,7 +154,7 @@ public final class Torture {
         ProblemLog problems = new ProblemLog();
         try (TortureCluster cluster = new TortureCluster(options, directory)) {
             cluster.start();
-            OperationStats stats = new OperationStats(options.regions());
+            OperationStats stats = new OperationStats();
             Timeline timeline = new Timeline(stats);
             timeline.log("seed=" + options.seed() + " options=" + options);
             Recovery recovery = new Recovery(cluster, problems, timeline);
@@ -179,8 +184,11 @@ public final class Torture {
                     new TimestampWorkload(
                             timestampClients(cluster), options.seed(), stats, problems);
             FaultPlan plan = new FaultPlan(options.seed(), options.faults());
+            AvailabilityAudit availability =
+                    new AvailabilityAudit(
+                            probes(clients, options.regions()), stats::nanos, problems);
             FaultScheduler scheduler =
-                    new FaultScheduler(cluster, plan, recovery, stats, timeline, problems);
+                    new FaultScheduler(cluster, plan, recovery, availability, timeline, problems);
             boolean unrecovered = false;
             try {
                 scheduler.run(options.duration());
@@ -270,16 +278,43 @@ public final class Torture {
 
     private static List<FlareDb> clients(TortureCluster cluster, TortureOptions options) {
         return IntStream.range(0, options.clients())
-                .mapToObj(i -> cluster.client(TIMEOUTS.get(i % TIMEOUTS.size())))
+                .mapToObj(i -> client(cluster, i, TIMEOUTS.get(i % TIMEOUTS.size())))
                 .toList();
     }
 
     private static List<FlareDb> timestampClients(TortureCluster cluster) {
         List<FlareDb> clients = new ArrayList<>();
         for (int i = 0; i < TIMESTAMP_CLIENTS; i++) {
-            clients.add(cluster.client(Duration.ofSeconds(2)));
+            clients.add(client(cluster, i, Duration.ofSeconds(2)));
         }
         return clients;
+    }
+
+    private static boolean usesForwarding(int client) {
+        return client % 2 == 1;
+    }
+
+    private static FlareDb client(TortureCluster cluster, int number, Duration timeout) {
+        return usesForwarding(number)
+                ? cluster.forwardingClient(number, timeout)
+                : cluster.client(timeout);
+    }
+
+    /** Returns a timestamp request and a write to each region, for each client. */
+    private static Map<String, Runnable> probes(List<FlareDb> clients, int regions) {
+        Map<String, Runnable> probes = new HashMap<>();
+        for (int i = 0; i < clients.size(); i++) {
+            FlareDb db = clients.get(i);
+            String client = (usesForwarding(i) ? "forwarding client " : "direct client ") + i;
+            probes.put("timestamps of " + client, () -> db.tso().next());
+            for (int region = 0; region < regions; region++) {
+                String key = KeyPool.keyOf(region, "available");
+                probes.put(
+                        "writes of " + client + " to " + key,
+                        () -> db.raw().put(Bytes.utf8(key), Bytes.utf8(client)));
+            }
+        }
+        return probes;
     }
 
     private static void delete(Path directory) throws IOException {

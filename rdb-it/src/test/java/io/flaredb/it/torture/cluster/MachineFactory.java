@@ -47,7 +47,7 @@ final class MachineFactory implements AutoCloseable {
     private final @Nullable VirtualNetwork network; // null if all processes use loopback
 
     /**
-     * Creates the factory and, for partition faults, the test network.
+     * Creates the factory and, for network faults, the test network.
      *
      * @param directory parent of the data directories
      * @param machines total number of machines
@@ -57,7 +57,9 @@ final class MachineFactory implements AutoCloseable {
         this.logs = options.report().resolve(Torture.LOGS);
         this.faults = options.faults();
         VirtualNetwork created =
-                faults.contains(FaultType.PARTITION) ? VirtualNetwork.create(machines) : null;
+                faults.stream().anyMatch(FaultType::needsNetwork)
+                        ? VirtualNetwork.create(machines)
+                        : null;
         this.network = created;
         this.addresses =
                 IntStream.range(0, machines)

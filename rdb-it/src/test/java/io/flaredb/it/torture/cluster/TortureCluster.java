@@ -84,7 +84,7 @@ public final class TortureCluster implements AutoCloseable {
                         ? FlareDbOptions.defaults()
                         : FlareDbOptions.defaults()
                                 .withCredentials(credentials.root().channelCredentials());
-        operator = connect(root.withTimeout(Duration.ofSeconds(5)));
+        operator = connect(endpoints, root.withTimeout(Duration.ofSeconds(5)));
         placement = new ReplicaPlacement(operator, servers);
         pd = new PdGroup(servers, replicas == 5 ? 5 : 3, root.credentials());
     }
@@ -144,7 +144,7 @@ public final class TortureCluster implements AutoCloseable {
         return factory.hasNetwork();
     }
 
-    /** Returns the test network, which exists only if partition faults are enabled. */
+    /** Returns the test network, which exists only if network faults are enabled. */
     public VirtualNetwork network() {
         return factory.network();
     }
@@ -187,7 +187,19 @@ public final class TortureCluster implements AutoCloseable {
 
     /** Creates a client that is closed with the cluster. */
     public FlareDb client(Duration timeout) {
-        return connect(nextClientOptions(timeout));
+        return connect(endpoints, nextClientOptions(timeout));
+    }
+
+    /**
+     * Like {@link #client}, but the client connects only to the given node and the next one, which
+     * forward its requests. One of the two remains if a fault affects one node.
+     */
+    public FlareDb forwardingClient(int node, Duration timeout) {
+        String addresses =
+                factory.address(node % servers.size())
+                        + ","
+                        + factory.address((node + 1) % servers.size());
+        return connect(addresses, nextClientOptions(timeout).withEndpointsOnly(true));
     }
 
     /** Returns a thread-safe source of clients, each of which its user must close. */
@@ -202,8 +214,8 @@ public final class TortureCluster implements AutoCloseable {
         return options.withTimeout(timeout);
     }
 
-    private FlareDb connect(FlareDbOptions options) {
-        FlareDb client = FlareDb.connect(endpoints, options);
+    private FlareDb connect(String addresses, FlareDbOptions options) {
+        FlareDb client = FlareDb.connect(addresses, options);
         clients.add(client);
         return client;
     }

@@ -32,4 +32,9 @@ final class ClockFault implements Fault {
     public void heal(TortureCluster cluster) {
         victims.forEach(victim -> victim.clock().set(Duration.ZERO));
     }
+
+    @Override
+    public boolean affectsOneNode() {
+        return victims.size() == 1;
+    }
 }

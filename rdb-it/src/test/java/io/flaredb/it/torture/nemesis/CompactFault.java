@@ -3,6 +3,7 @@ package io.flaredb.it.torture.nemesis;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.it.torture.cluster.TortureCluster;
+import java.time.Duration;
 import java.util.random.RandomGenerator;
 
 /** Compacts the data and the Raft logs of all stores under load, as {@code store compact} does. */
@@ -24,7 +25,7 @@ final class CompactFault implements Fault {
     }
 
     @Override
-    public boolean isInstantaneous() {
-        return true;
+    public Duration duration(Duration planned) {
+        return Duration.ZERO;
     }
 }

@@ -4,6 +4,7 @@ import io.flaredb.it.fault.FileCorruption;
 import io.flaredb.it.fault.FileCorruption.Flip;
 import io.flaredb.it.torture.cluster.Machine;
 import io.flaredb.it.torture.cluster.TortureCluster;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.random.RandomGenerator;
@@ -41,7 +42,7 @@ final class CorruptionFault implements Fault {
     }
 
     @Override
-    public boolean isInstantaneous() {
-        return true;
+    public Duration duration(Duration planned) {
+        return Duration.ZERO;
     }
 }

@@ -20,4 +20,9 @@ final class DecommissionFault implements Fault {
         }
         return new Injection("draining " + Victims.names(victims), !victims.isEmpty());
     }
+
+    @Override
+    public boolean affectsOneNode() {
+        return true;
+    }
 }

@@ -36,10 +36,16 @@ public interface Fault {
      */
     default void heal(TortureCluster cluster) throws Exception {}
 
+    /** Returns how long the fault stays active at least, given the duration in the plan. */
+    default Duration duration(Duration planned) {
+        return planned;
+    }
+
     /**
-     * Returns whether the fault is instantaneous, so that the round need not wait before healing.
+     * Returns whether the injected fault leaves all nodes but one working and connected to each
+     * other and to the clients. The cluster must then serve every client.
      */
-    default boolean isInstantaneous() {
+    default boolean affectsOneNode() {
         return false;
     }
 }

@@ -60,7 +60,7 @@ public final class FaultPlan {
         return one.mayLoseData() && other.mayLoseData();
     }
 
-    /** Draws without replacement, so that a two-minute run includes every type. */
+    /** Draws without replacement, so that every type occurs before any is repeated. */
     private FaultType draw() {
         if (remaining.isEmpty()) {
             remaining.addAll(classes);

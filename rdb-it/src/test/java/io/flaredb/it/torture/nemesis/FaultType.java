@@ -19,6 +19,10 @@ public enum FaultType {
     POWER,
     /** Drops packets between some processes: all of them, in one direction, or a percentage. */
     PARTITION,
+    /** Drops the inbound traffic to one node's port. Its outgoing connections work. */
+    CLOSED_PORT,
+    /** Partitions the clients from one node. */
+    CLIENT_PARTITION,
     /** Moves wall clocks. */
     CLOCK,
     /** Fills a server's disk. */
@@ -51,6 +55,8 @@ public enum FaultType {
             case PAUSE -> new PauseFault();
             case POWER -> new PowerFault();
             case PARTITION -> new PartitionFault();
+            case CLOSED_PORT -> UnreachableNodeFault.closedPort();
+            case CLIENT_PARTITION -> UnreachableNodeFault.clientPartition();
             case CLOCK -> new ClockFault();
             case DISK_FULL -> new DiskFullFault();
             case IO_ERROR -> new IoErrorFault();
@@ -81,7 +87,7 @@ public enum FaultType {
                     DECOMMISSION,
                     ROTATE ->
                     Optional.empty();
-            case PARTITION -> VirtualNetwork.missingPrerequisite();
+            case PARTITION, CLOSED_PORT, CLIENT_PARTITION -> VirtualNetwork.missingPrerequisite();
             case CLOCK -> FakeClock.missingPrerequisite();
             case DISK_FULL -> SmallDisk.missingPrerequisite();
             // Both need a C compiler.
@@ -94,9 +100,9 @@ public enum FaultType {
         return this == SNAPSHOT || this == FLIP || this == LOSE || this == DECOMMISSION;
     }
 
-    /** Returns whether the fault always leaves all nodes but one working. */
-    public boolean affectsOneNode() {
-        return this == PD || this == LOSE || this == DECOMMISSION;
+    /** Returns whether the fault needs a {@link VirtualNetwork}. */
+    public boolean needsNetwork() {
+        return this == PARTITION || this == CLOSED_PORT || this == CLIENT_PARTITION;
     }
 
     public String option() {

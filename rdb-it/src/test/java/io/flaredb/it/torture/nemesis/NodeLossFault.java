@@ -21,4 +21,9 @@ final class NodeLossFault implements Fault {
         }
         return new Injection("destroyed " + Victims.names(victims), !victims.isEmpty());
     }
+
+    @Override
+    public boolean affectsOneNode() {
+        return true;
+    }
 }

@@ -23,7 +23,7 @@ final class PartitionFault implements Fault {
         ISOLATED,
         /** One server is partitioned from the other servers, but not from clients. */
         SERVERS_ONLY,
-        /** The servers form two groups . Clients reach both. */
+        /** The servers form two groups. Clients reach both. */
         SPLIT,
         /** Packets from one server to another are dropped, in that direction only. */
         ONE_WAY,
@@ -34,6 +34,8 @@ final class PartitionFault implements Fault {
         /** A percentage of the packets is dropped. */
         LOSS
     }
+
+    private boolean affectsOneNode;
 
     @Override
     public Injection inject(TortureCluster cluster, RandomGenerator random) {
@@ -46,6 +48,11 @@ final class PartitionFault implements Fault {
         servers.remove(/* element */ (Integer) first);
         servers.addFirst(first);
         Shape shape = Shape.values()[random.nextInt(Shape.values().length)];
+        affectsOneNode =
+                switch (shape) {
+                    case ISOLATED, SERVERS_ONLY, ONE_WAY, INBOUND -> true;
+                    case SPLIT, RING, LOSS -> false;
+                };
         String text = partition(network, shape, servers, random);
         // No packets are dropped if the affected servers are stopped or idle.
         return new Injection(
@@ -115,5 +122,10 @@ final class PartitionFault implements Fault {
     @Override
     public void heal(TortureCluster cluster) {
         cluster.network().heal();
+    }
+
+    @Override
+    public boolean affectsOneNode() {
+        return affectsOneNode;
     }
 }

@@ -20,4 +20,9 @@ final class PauseFault implements Fault {
     public void heal(TortureCluster cluster) {
         victims.forEach(victim -> victim.node().resume());
     }
+
+    @Override
+    public boolean affectsOneNode() {
+        return victims.size() == 1;
+    }
 }

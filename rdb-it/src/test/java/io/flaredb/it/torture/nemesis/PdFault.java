@@ -103,4 +103,9 @@ final class PdFault implements Fault {
     public void heal(TortureCluster cluster) {
         undo.forEach(Runnable::run);
     }
+
+    @Override
+    public boolean affectsOneNode() {
+        return true;
+    }
 }

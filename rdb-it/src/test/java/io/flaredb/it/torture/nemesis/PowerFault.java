@@ -9,9 +9,11 @@ import java.util.random.RandomGenerator;
 
 /** Simulates a power loss on one server, a majority or all servers. */
 final class PowerFault implements Fault {
+    private List<Machine> victims = List.of();
+
     @Override
     public Injection inject(TortureCluster cluster, RandomGenerator random) throws Exception {
-        List<Machine> victims = Victims.pick(cluster, random);
+        victims = Victims.pick(cluster, random);
         victims.forEach(victim -> victim.node().kill());
         PowerLoss loss = random.nextBoolean() ? PowerLoss.CLEAN : PowerLoss.TORN;
         LostData damage = new LostData(0, 0);
@@ -22,5 +24,10 @@ final class PowerFault implements Fault {
                 "%s power loss on %s: discarded %d bytes in %d files"
                         .formatted(loss, Victims.names(victims), damage.bytes(), damage.files());
         return new Injection(text, !victims.isEmpty());
+    }
+
+    @Override
+    public boolean affectsOneNode() {
+        return victims.size() == 1;
     }
 }

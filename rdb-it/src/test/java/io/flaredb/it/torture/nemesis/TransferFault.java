@@ -3,6 +3,7 @@ package io.flaredb.it.torture.nemesis;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.it.torture.cluster.TortureCluster;
+import java.time.Duration;
 import java.util.List;
 import java.util.random.RandomGenerator;
 
@@ -39,7 +40,7 @@ final class TransferFault implements Fault {
     }
 
     @Override
-    public boolean isInstantaneous() {
-        return true;
+    public Duration duration(Duration planned) {
+        return Duration.ZERO;
     }
 }

@@ -68,29 +68,28 @@ final class OperationExecutor {
             Supplier<A> operation,
             Function<WriteOutcome, Result<A>> mapResolved) {
         keys.forEach(WorkloadKey::countCall);
-        int region = keys.getFirst().region();
         try {
             A response = operation.get();
-            stats.record(kind, Outcome.ACKNOWLEDGED, region);
+            stats.record(kind, Outcome.ACKNOWLEDGED);
             return new Result.Completed<>(response);
         } catch (FlareDbException e) {
             return switch (e) {
-                case UnavailableException unavailable -> noEffect(kind, region, calls);
+                case UnavailableException unavailable -> noEffect(kind, calls);
                 case RequestRejectedException refused -> {
                     if (!mayRejectWrites) {
                         problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, kind + " " + refused);
                     }
-                    yield noEffect(kind, region, calls);
+                    yield noEffect(kind, calls);
                 }
                 case OutcomeUnknownException unknown ->
                         resolve(unknown, kind, keys, calls, mapResolved);
                 case InvalidRequestException invalid -> {
                     problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, kind + " " + invalid);
-                    yield noEffect(kind, region, calls);
+                    yield noEffect(kind, calls);
                 }
                 case AccessDeniedException denied -> {
                     problems.report(ProblemLog.Kind.UNEXPECTED_ERROR, kind + " " + denied);
-                    yield noEffect(kind, region, calls);
+                    yield noEffect(kind, calls);
                 }
                 case CorruptionException corruption -> failed(corruption, kind, keys);
             };
@@ -137,7 +136,7 @@ final class OperationExecutor {
 
     /**
      * Runs an operation without resolving an unknown outcome, and without counting it toward the
-     * availability of a region.
+     * availability plot.
      *
      * @throws LeaseEndedException if the operation does; that is a response and not a failure
      */
@@ -202,16 +201,15 @@ final class OperationExecutor {
             List<WorkloadKey> keys,
             List<? extends Call<?, ?>> calls,
             Function<WriteOutcome, Result<A>> mapResolved) {
-        int region = keys.getFirst().region();
         try {
             Result<A> result = mapResolved.apply(outcome.resolve());
             stats.resolved();
             return switch (result) {
                 case Result.Completed<A> completed -> {
-                    stats.record(kind, Outcome.ACKNOWLEDGED, region);
+                    stats.record(kind, Outcome.ACKNOWLEDGED);
                     yield completed;
                 }
-                case Result.NoEffect<A> none -> noEffect(kind, region, calls);
+                case Result.NoEffect<A> none -> noEffect(kind, calls);
                 case Result.Unknown<A> unknown -> unknown(kind, keys);
             };
         } catch (OutcomeUnknownException e) {
@@ -231,16 +229,15 @@ final class OperationExecutor {
         return unknown(kind, keys);
     }
 
-    private <A> Result<A> noEffect(
-            OperationStats.Kind kind, int region, List<? extends Call<?, ?>> calls) {
+    private <A> Result<A> noEffect(OperationStats.Kind kind, List<? extends Call<?, ?>> calls) {
         calls.forEach(Call::hadNoEffect);
-        stats.record(kind, Outcome.FAILED, region);
+        stats.record(kind, Outcome.FAILED);
         return new Result.NoEffect<>();
     }
 
     private <A> Result<A> unknown(OperationStats.Kind kind, List<WorkloadKey> keys) {
         keys.forEach(WorkloadKey::countUnknown);
-        stats.record(kind, Outcome.UNKNOWN, keys.getFirst().region());
+        stats.record(kind, Outcome.UNKNOWN);
         return new Result.Unknown<>();
     }
 }

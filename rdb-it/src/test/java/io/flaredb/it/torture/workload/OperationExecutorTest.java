@@ -17,7 +17,7 @@ class OperationExecutorTest {
     private final ProblemLog problems = new ProblemLog();
     private final OperationExecutor executor =
             new OperationExecutor(
-                    new OperationStats(1), problems, failure -> corruptionInjected.get(), false);
+                    new OperationStats(), problems, failure -> corruptionInjected.get(), false);
 
     @Test
     void reportsCorruptionUnlessItWasInjected() {

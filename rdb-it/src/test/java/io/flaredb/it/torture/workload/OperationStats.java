@@ -43,25 +43,16 @@ public final class OperationStats {
 
     private final AtomicLongArray counts =
             new AtomicLongArray(Kind.values().length * Outcome.values().length);
-    private final AtomicLongArray bySecond;
-    private final AtomicLongArray writesByRegion;
+    private final AtomicLongArray bySecond = new AtomicLongArray(SECONDS_PER_DAY * MAX_DAYS);
     private final AtomicLong lastNanos = new AtomicLong();
     private final AtomicLong longestGapNanos = new AtomicLong();
     private final AtomicLong resolved = new AtomicLong();
     private final long startNanos = System.nanoTime();
 
-    public OperationStats(int regions) {
-        writesByRegion = new AtomicLongArray(regions);
-        bySecond = new AtomicLongArray(SECONDS_PER_DAY * MAX_DAYS);
-    }
-
     /** Records a completed key-value operation. */
-    void record(Kind kind, Outcome end, int region) {
+    void record(Kind kind, Outcome end) {
         count(kind, end);
         if (end == Outcome.ACKNOWLEDGED) {
-            if (kind != Kind.CAS_GET && kind != Kind.RAW_GET) {
-                writesByRegion.incrementAndGet(region);
-            }
             long now = nanos();
             bySecond.incrementAndGet((int) (now / 1_000_000_000L));
             long before = lastNanos.getAndAccumulate(now, Math::max);
@@ -102,14 +93,6 @@ public final class OperationStats {
 
     public long tried() {
         return of(Outcome.ACKNOWLEDGED) + of(Outcome.UNKNOWN) + of(Outcome.FAILED);
-    }
-
-    /**
-     * Returns the acknowledged writes of a region. Reads are excluded, because they can succeed
-     * while writes are blocked.
-     */
-    public long writesAcknowledgedIn(int region) {
-        return writesByRegion.get(region);
     }
 
     /** Returns the time since the start of the run. */

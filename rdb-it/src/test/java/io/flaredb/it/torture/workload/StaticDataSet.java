@@ -133,14 +133,14 @@ public final class StaticDataSet {
                                         : getRaw(db, keys.getFirst());
                     };
             compare(written(keys, versioned), found, problems);
-            stats.record(kind, Outcome.ACKNOWLEDGED, region);
+            stats.record(kind, Outcome.ACKNOWLEDGED);
         } catch (UnavailableException | RequestRejectedException e) {
-            stats.record(kind, Outcome.FAILED, region);
+            stats.record(kind, Outcome.FAILED);
         } catch (CorruptionException e) {
             if (!isInjectedCorruption.test(e)) {
                 throw e;
             }
-            stats.record(kind, Outcome.FAILED, region); // the injected corruption was detected
+            stats.record(kind, Outcome.FAILED); // the injected corruption was detected
         }
     }
 
