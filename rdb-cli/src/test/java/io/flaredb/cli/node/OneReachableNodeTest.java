@@ -61,6 +61,9 @@ import org.junit.jupiter.api.io.TempDir;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SuppressWarnings("NullAway.Init")
 class OneReachableNodeTest {
+    /** Clusters that run concurrently in one JVM need different IDs. */
+    private static final long CLUSTER_ID = ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE);
+
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final int CLOSED_PORT = 1;
     private static final int FORWARDED_PORT = 2;
@@ -103,7 +106,7 @@ class OneReachableNodeTest {
         ChannelCredentials root = ca.client("root").channelCredentials();
         var init =
                 InitClusterRequest.newBuilder()
-                        .setClusterId(7)
+                        .setClusterId(CLUSTER_ID)
                         .setReplicas(1)
                         .setPdMembers(1)
                         .build();
