@@ -475,12 +475,6 @@ public final class StoreNode implements AutoCloseable {
         return current == null ? null : current.regions();
     }
 
-    /** Returns whether a store of the cluster is known to advertise this "host:port". */
-    boolean isStoreAddress(String candidate) {
-        StoreRuntime current = runtime;
-        return current != null && current.addresses().contains(candidate);
-    }
-
     private StoreRuntime requireRuntime() {
         StoreRuntime current = runtime;
         if (current == null) {

@@ -39,7 +39,6 @@ import org.slf4j.LoggerFactory;
 /** The components that a store creates after it has joined a cluster. */
 record StoreRuntime(
         RaftHost host,
-        StoreAddressCache addresses,
         PeerRegistry regions,
         ConfChangeCoordinator confChanges,
         MembershipVerifier verifier,
@@ -143,7 +142,6 @@ record StoreRuntime(
                         onFatal);
         return new StoreRuntime(
                 host,
-                addresses,
                 regions,
                 confChanges,
                 verifier,

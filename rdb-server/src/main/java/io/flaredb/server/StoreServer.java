@@ -470,7 +470,7 @@ public final class StoreServer implements AutoCloseable {
     }
 
     private boolean isAdvertised(String candidate) {
-        return node.isStoreAddress(candidate)
+        return storeAddresses().anyMatch(candidate::equals)
                 || clusterInfo().getMembersList().stream()
                         .anyMatch(member -> member.getAddress().equals(candidate));
     }

@@ -57,6 +57,9 @@ import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetTsoRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.raft.RaftGrpc;
+import io.flaredb.proto.tunnel.CheckRouteRequest;
+import io.flaredb.proto.tunnel.OpenTunnelRequest;
+import io.flaredb.proto.tunnel.TunnelGrpc;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.ServerAddress;
@@ -458,6 +461,26 @@ class RpcAccessTest {
             assertThat(readTwoCodes(commands)).containsExactly(UNAUTHENTICATED, UNAUTHENTICATED);
             commands.cancel("done", null);
         }
+    }
+
+    @Test
+    void callThatStartedBeforeARevocationOpensNoTunnel() throws Exception {
+        String token = createToken("alice", 0);
+        var stub = TunnelGrpc.newBlockingV2Stub(withToken(connect(0, ca.anonymous()), token));
+        var tunnel = stub.openTunnel();
+        stub.checkRoute(CheckRouteRequest.getDefaultInstance()); // follows the tunnel's headers
+
+        revoke(token);
+
+        assertThatThrownBy(
+                        () -> {
+                            tunnel.write(
+                                    OpenTunnelRequest.newBuilder()
+                                            .setAddress(addresses.get(0).toString())
+                                            .build());
+                            tunnel.read();
+                        })
+                .hasMessageContainingAll("UNAUTHENTICATED", "revoked");
     }
 
     @Test

@@ -1,8 +1,10 @@
 package io.flaredb.pd.server;
 
 import io.flaredb.pd.membership.MembershipManager;
+import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.tunnel.TunnelService;
@@ -55,12 +57,14 @@ public final class PdServices {
 
     /** Allows tunnels to the members and stores that the node knows. */
     public void describeClusterTo(TunnelService tunnels) {
-        tunnels.addView(
-                node::clusterId,
-                address ->
-                        node.state().storeAt(address) != null
-                                || node.info().getMembersList().stream()
-                                        .anyMatch(member -> member.getAddress().equals(address)));
+        tunnels.addView(node::clusterId, this::isAdvertised);
+    }
+
+    private boolean isAdvertised(String address) {
+        StoreRecord store = node.state().storeAt(address);
+        return (store != null && store.lifecycle() != StoreLifecycle.STORE_LIFECYCLE_DECOMMISSIONED)
+                || node.info().getMembersList().stream()
+                        .anyMatch(member -> member.getAddress().equals(address));
     }
 
     /** Makes the server's health service report a member that knows no leader. */

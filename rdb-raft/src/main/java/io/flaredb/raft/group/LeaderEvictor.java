@@ -1,7 +1,6 @@
 package io.flaredb.raft.group;
 
 import io.flaredb.raft.GroupState;
-import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.StoreAddresses;
 import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
@@ -45,8 +44,8 @@ final class LeaderEvictor {
                 if (group.state().role() == GroupState.Role.LEADER) {
                     evict(group, diagnosis);
                 }
-            } catch (RaftFailure e) {
-                LOG.debug("group {} has just lost its leader", group.region(), e);
+            } catch (RuntimeException e) { // usually because it has just lost the leadership
+                LOG.debug("cannot transfer the leadership of group {}", group.region(), e);
             }
         }
     }

@@ -1,5 +1,6 @@
 package io.flaredb.rpc.auth;
 
+import io.flaredb.proto.tunnel.TunnelGrpc;
 import io.grpc.ForwardingServerCallListener;
 import io.grpc.Metadata;
 import io.grpc.ServerCall;
@@ -13,7 +14,8 @@ import org.jspecify.annotations.Nullable;
  * Repeats the check of a call's {@link AccessRule} for each request, because a client can send a
  * request long after the headers. A unary call is also checked at its half-close, which starts its
  * execution. A denial closes the call, and the service sees a cancellation. Key-value calls are
- * exempt, because the store checks each command when it executes it.
+ * exempt, because the store checks each command when it executes it. Only the first request of a
+ * tunnel is checked, because its target checks the calls inside it.
  *
  * <p>The intercepted call must allow {@code close} while the service is sending. Thread-safe.
  */
@@ -29,9 +31,15 @@ public final class MessageAccessInterceptor implements ServerInterceptor {
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
         AccessRule rule = AccessRule.of(call.getMethodDescriptor());
         ServerCall.Listener<Q> service = next.startCall(call, headers);
-        return rule == AccessRule.PUBLIC || rule == AccessRule.KEYS
+        return rule == AccessRule.PUBLIC || (rule == AccessRule.KEYS && !isTunnel(call))
                 ? service
                 : new CheckingListener<>(call, rule, CallerIdentity.current(), service);
+    }
+
+    private static boolean isTunnel(ServerCall<?, ?> call) {
+        return call.getMethodDescriptor()
+                .getFullMethodName()
+                .equals(TunnelGrpc.getOpenTunnelMethod().getFullMethodName());
     }
 
     /** Runs on the connection's event loop. */
@@ -41,6 +49,7 @@ public final class MessageAccessInterceptor implements ServerInterceptor {
         private final CallerIdentity caller;
         private ServerCall.Listener<Q> service;
         private boolean denied;
+        private boolean relaying;
 
         CheckingListener(
                 ServerCall<Q, ?> call,
@@ -60,7 +69,8 @@ public final class MessageAccessInterceptor implements ServerInterceptor {
 
         @Override
         public void onMessage(Q request) {
-            if (authorize()) {
+            if (relaying || authorize()) {
+                relaying = isTunnel(call);
                 service.onMessage(request);
             }
         }

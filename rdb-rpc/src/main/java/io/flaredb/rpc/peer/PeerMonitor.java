@@ -57,7 +57,7 @@ public final class PeerMonitor implements AutoCloseable {
     /** Clocks that are set together disagree until each has been read again. */
     private static final int ROUNDS_BEFORE_SKEW_REPORT = 3;
 
-    /** A server that no other responds to for this long may be the only one left. */
+    /** If most servers do not respond for this long, they may be gone for good. */
     static final Duration MAX_HOLDOVER = Duration.ofMinutes(10);
 
     private static final String UNREACHABLE =
@@ -186,7 +186,7 @@ public final class PeerMonitor implements AutoCloseable {
             boolean complete = unsent.isEmpty() && !hasPingsInFlight();
             updateClock();
             if (complete
-                    || clock.isAgreed()
+                    || (clock.isAgreed() && reachesMajority())
                     || System.nanoTime() - deadlineNanos >= 0
                     || Thread.currentThread().isInterrupted()) {
                 return;
@@ -262,7 +262,7 @@ public final class PeerMonitor implements AutoCloseable {
 
     private synchronized void updateClock() {
         Collection<Sample> samples = samples();
-        if (!samples.isEmpty()) {
+        if (!samples.isEmpty() && (reachesMajority() || !clock.isAgreed())) {
             lastContactMillis = clock.monotonicMillis();
             clock.update(samples.stream().map(Sample::clocks).toList());
         } else if (links.isEmpty()
@@ -271,6 +271,12 @@ public final class PeerMonitor implements AutoCloseable {
                 || links.values().stream().anyMatch(PeerLink::hasExpiredCertificate)) {
             clock.reset();
         }
+    }
+
+    /** A minority may share one machine, and therefore one wrong clock. */
+    private boolean reachesMajority() {
+        long responding = links.values().stream().filter(link -> link.sample() != null).count();
+        return responding + 1 > (links.size() + 1) / 2;
     }
 
     private void diagnose() {

@@ -124,6 +124,7 @@ final class TunnelCall extends ServerCall.Listener<OpenTunnelRequest> {
     @Override
     public void onHalfClose() {
         close(Status.OK);
+        onComplete(); // gRPC calls it only after the client has read all responses
     }
 
     @Override

@@ -181,6 +181,21 @@ class PeerMonitorTest {
     }
 
     @Test
+    void twoServersOnOneMachineCannotMoveTheTimeWhileTheOthersAreCutOff() {
+        Server d = new Server();
+        agree();
+        c.stop();
+        d.stop();
+        runRounds(2, servers);
+
+        a.systemMillis = NOW + DAY;
+        b.systemMillis = NOW + DAY;
+        runRounds(5, servers);
+
+        assertThat(a.clock.millis()).isEqualTo(NOW);
+    }
+
+    @Test
     void serversOfAnotherClusterHaveNoVote() {
         a.clusterId = 2;
         a.systemMillis = NOW + DAY;

@@ -43,11 +43,6 @@ public final class StoreAddressCache implements StoreAddresses {
         }
     }
 
-    /** Returns whether a store advertises this "host:port". */
-    public boolean contains(String address) {
-        return addresses.values().stream().anyMatch(known -> known.toString().equals(address));
-    }
-
     @Override
     public @Nullable HostAndPort of(long storeId) {
         return addresses.get(storeId);
