@@ -1,6 +1,7 @@
 package io.flaredb.fuzz.harness;
 
 import com.sun.management.ThreadMXBean;
+import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultPromise;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
@@ -99,9 +100,16 @@ public final class FuzzHarness {
     }
 
     private static final class ErrorLogHandler extends Handler {
+        /**
+         * gRPC adds its listener to a write after it has queued the write. The response can arrive
+         * and the server can stop in between, and Netty then logs that the listener cannot run.
+         */
+        private static final String LATE_LISTENERS =
+                DefaultPromise.class.getName() + ".rejectedExecution";
+
         @Override
         public void publish(LogRecord record) {
-            if (record.getThrown() != null) {
+            if (record.getThrown() != null && !LATE_LISTENERS.equals(record.getLoggerName())) {
                 report(record.getThrown());
             }
         }
