@@ -9,39 +9,22 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.grpc.InsecureChannelCredentials;
-import io.grpc.InsecureServerCredentials;
 import io.grpc.MethodDescriptor;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
-import org.jspecify.annotations.Nullable;
 
 /** Fuzzes the AddressProbe service in {@code nodepb.proto}. */
-public final class AddressProbeRpcTarget extends RpcTarget {
+public final class AddressProbeRpcTarget extends SingleServiceRpcTarget {
     private static final HostAndPort CLOSED_PORT = HostAndPort.parse("127.0.0.1:1");
-
-    private @Nullable RpcServer server;
 
     public AddressProbeRpcTarget(Path directory) {
         super(AddressProbeGrpc.getServiceDescriptor(), directory);
     }
 
     @Override
-    HostAndPort start(Path dataDirectory) {
-        AddressVerifier verifier = new AddressVerifier(InsecureChannelCredentials.create());
-        server =
-                RpcServer.start(
-                        ANY_PORT,
-                        InsecureServerCredentials.create(),
-                        List.of(verifier.service()),
-                        TIMEOUT);
-        return server.address();
-    }
-
-    @Override
-    void stop() {
-        Objects.requireNonNull(server).close();
+    void addService(RpcServer server) {
+        server.add(new AddressVerifier(InsecureChannelCredentials.create()).service());
     }
 
     @Override

@@ -8,34 +8,22 @@ import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.tunnel.TunnelService;
-import io.grpc.InsecureServerCredentials;
 import io.grpc.MethodDescriptor;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
-import org.jspecify.annotations.Nullable;
 
 /** Fuzzes the service in {@code tunnelpb.proto}. Its tunnels can lead only to the server itself. */
-public final class TunnelRpcTarget extends RpcTarget {
+public final class TunnelRpcTarget extends SingleServiceRpcTarget {
     private static final HostAndPort ADVERTISED = HostAndPort.parse("node:1");
-
-    private @Nullable RpcServer server;
 
     public TunnelRpcTarget(Path directory) {
         super(TunnelGrpc.getServiceDescriptor(), directory);
     }
 
     @Override
-    HostAndPort start(Path dataDirectory) {
-        server = RpcServer.start(ANY_PORT, InsecureServerCredentials.create(), List.of(), TIMEOUT);
+    void addService(RpcServer server) {
         TunnelService.serve(server, new ServerAddress(server.address(), ADVERTISED));
-        return server.address();
-    }
-
-    @Override
-    void stop() {
-        Objects.requireNonNull(server).close();
     }
 
     @Override
