@@ -2,6 +2,7 @@ package io.flaredb.cli.tls;
 
 import static java.util.Objects.requireNonNull;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import io.flaredb.cli.CliRun;
@@ -17,6 +18,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -93,6 +95,21 @@ class UnusableCertificateTest {
         issue(issuer, leaf);
 
         assertRejected("raw get k --endpoints=127.0.0.1:1 --timeout=1s", message);
+    }
+
+    /** A CA's bundle may end with a cross-certificate for old clients. */
+    @Test
+    void nodeAcceptsAWeakCertificateAboveTheTrustedCa() throws Exception {
+        issue("$P256", "$P256");
+        succeed(
+                """
+                openssl req -x509 -newkey $P256 -nodes -sha1 -subj /CN=old -keyout old.key -out old.crt
+                openssl req -x509 -key ca.key -sha1 -subj /CN=ca -CA old.crt -CAkey old.key >> leaf.crt
+                cat old.crt >> leaf.crt
+                """);
+        NodeFlags node = CommandLine.populateCommand(new NodeFlags(), flags());
+
+        assertThatNoException().isThrownBy(() -> node.security.check(List.of(), List.of()));
     }
 
     private void assertRejected(String command, String message) {

@@ -55,7 +55,9 @@ public final class CertificateRequirements {
     static void checkIssuers(
             Path file, List<X509Certificate> chain, List<X509Certificate> trusted) {
         for (X509Certificate certificate : chain) {
-            if (trusted.contains(certificate)) {
+            // A cross-certificate of a trusted CA has the same key.
+            PublicKey key = certificate.getPublicKey();
+            if (trusted.stream().anyMatch(ca -> ca.getPublicKey().equals(key))) {
                 return;
             }
             if (!SIGNATURES.matcher(certificate.getSigAlgName()).matches()) {
@@ -67,7 +69,6 @@ public final class CertificateRequirements {
                                         certificate.getIssuerX500Principal(),
                                         SUPPORTED_KEYS));
             }
-            PublicKey key = certificate.getPublicKey();
             if ((key instanceof RSAPublicKey rsa && rsa.getModulus().bitLength() < MIN_RSA_BITS)
                     || (key instanceof ECPublicKey ec
                             && Stream.of("secp256r1", "secp384r1", "secp521r1")
