@@ -340,6 +340,14 @@ public final class ChannelPool implements AutoCloseable {
                 : null;
     }
 
+    /** Returns whether an established connection has received data since a time. */
+    boolean hasReadSince(HostAndPort address, long nanoTime) {
+        Connection connection = connections.get(address);
+        return connection != null
+                && connection.isConnected()
+                && connection.activity().nanosSinceProgress(true) < System.nanoTime() - nanoTime;
+    }
+
     boolean isInUse(HostAndPort address) {
         Connection connection = connections.get(address);
         return connection != null
@@ -371,7 +379,7 @@ public final class ChannelPool implements AutoCloseable {
     /**
      * Looks for a working route to a server, for a caller that does not retry by itself.
      *
-     * @return a future that reports, within two seconds, whether the server is now relayed
+     * @return a future that reports, within five seconds, whether the server is now relayed
      */
     public CompletableFuture<Boolean> searchRoute(HostAndPort address) {
         RouteSelector selector = routes;

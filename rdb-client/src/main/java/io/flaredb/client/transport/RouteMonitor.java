@@ -33,7 +33,9 @@ final class RouteMonitor {
         ConnectivityState state = channel.getState(false);
         int change = stateChanges.incrementAndGet();
         switch (state) {
-            case CONNECTING -> awaitConnection(change, FIRST_INTERVAL_NANOS);
+            case CONNECTING ->
+                    awaitConnection(
+                            change, Math.max(FIRST_INTERVAL_NANOS, routes.headStartNanos(address)));
             case READY -> {
                 if (isDirect) {
                     checkServer(change, FIRST_INTERVAL_NANOS);

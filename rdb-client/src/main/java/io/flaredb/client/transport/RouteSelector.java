@@ -41,17 +41,11 @@ public final class RouteSelector {
     private static final long PROBE_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(3);
     private static final long DIRECT_PROBE_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(2);
 
-    /**
-     * How long a search waits for the present route before it probes the relays, and again after a
-     * relay has succeeded. A server that resumes after a pause responds on all routes at once.
-     */
-    private static final long HEAD_START_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
-
-    /** After this time, another search may try other relays. A late response still counts. */
+    /** This long after the head start, another search may begin. A late response still counts. */
     private static final long SEARCH_NANOS = TimeUnit.MILLISECONDS.toNanos(1_500);
 
     private static final long SEARCH_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
-    private static final int MAX_BACKOFF_STEPS = 4;
+    private static final int MAX_BACKOFF_STEPS = 12;
     private static final int RELAYS_PER_SEARCH = 4;
     private static final int MAX_RELAYS = 64;
 
@@ -82,6 +76,7 @@ public final class RouteSelector {
 
     private static final class ServerRoute {
         final HostAndPort address;
+        final HeadStart headStart = new HeadStart(System::nanoTime);
         volatile @Nullable HostAndPort relay;
         volatile long changedNanos = System.nanoTime();
         CompletableFuture<Void> search = CompletableFuture.completedFuture(null);
@@ -140,6 +135,11 @@ public final class RouteSelector {
     /** Returns the relay for a new connection to a server, or null for the direct route. */
     synchronized @Nullable HostAndPort relayOf(HostAndPort address) {
         return route(address).relay;
+    }
+
+    /** See {@link HeadStart}. */
+    long headStartNanos(HostAndPort address) {
+        return route(address).headStart.nanos();
     }
 
     private synchronized ServerRoute route(HostAndPort address) {
@@ -214,7 +214,8 @@ public final class RouteSelector {
         if (!candidates.isEmpty()) {
             Search search = new Search(route, candidates);
             route.search = search.ended;
-            timer.after(SEARCH_NANOS, () -> search.end(false)); // also runs if the client closes
+            // This also runs if the client closes.
+            timer.after(route.headStart.nanos() + SEARCH_NANOS, () -> search.end(false));
             after(0, search::start);
         }
     }
@@ -262,7 +263,7 @@ public final class RouteSelector {
                 DIRECT_PROBE_INTERVAL_NANOS,
                 () ->
                         probe(
-                                route.address,
+                                route,
                                 null,
                                 false,
                                 works -> {
@@ -276,14 +277,20 @@ public final class RouteSelector {
 
     /** Reports on the timer's thread whether the expected server responds on a route. */
     private void probe(
-            HostAndPort address,
+            ServerRoute route,
             @Nullable HostAndPort relay,
             boolean reuse,
             Consumer<Boolean> works) {
         Channel relayChannel = reuse && relay != null ? relayPool.directChannel(relay) : null;
-        Futures.started(() -> probePool.probe(address, relay, relayChannel))
-                .whenComplete((response, error) ->
-                        after(0, () -> works.accept(error == null && isExpected(response))));
+        long startNanos = System.nanoTime();
+        Futures.started(() -> probePool.probe(route.address, relay, relayChannel))
+                .whenComplete((response, error) -> {
+                    boolean responded = error == null && isExpected(response);
+                    if (responded) {
+                        route.headStart.recordProbe(System.nanoTime() - startNanos);
+                    }
+                    after(0, () -> works.accept(responded));
+                });
     }
 
     static CompletableFuture<CheckRouteResponse> checkRoute(Channel channel, HostAndPort address) {
@@ -323,6 +330,7 @@ public final class RouteSelector {
         private final @Nullable HostAndPort present;
         private final List<Relay> candidates;
         private final boolean reuse;
+        private final long startNanos = System.nanoTime();
         private boolean presentWorks;
         private boolean presentFailed;
         private boolean relaysProbed;
@@ -337,7 +345,7 @@ public final class RouteSelector {
 
         void start() {
             probe(
-                    route.address,
+                    route,
                     present,
                     false,
                     works -> {
@@ -349,24 +357,34 @@ public final class RouteSelector {
                             probeRelays();
                         }
                     });
-            after(HEAD_START_NANOS, this::probeRelays);
+            after(route.headStart.nanos(), this::probeRelays);
+        }
+
+        /** Data on another connection shows that the route is only slow, unless its probe fails. */
+        private boolean keepsPresentRoute() {
+            return presentWorks
+                    || (!presentFailed
+                            && pools.stream()
+                                    .anyMatch(
+                                            pool -> pool.hasReadSince(route.address, startNanos)));
         }
 
         private void probeRelays() {
-            if (presentWorks || relaysProbed) {
+            if (keepsPresentRoute() || relaysProbed) {
                 return;
             }
             relaysProbed = true;
             for (Relay relay : candidates) {
                 reorder(relay, false); // the next search starts with other relays
                 probe(
-                        route.address,
+                        route,
                         relay.address(),
                         reuse,
                         works -> {
                             if (works) {
                                 reorder(relay, true);
-                                after(presentFailed ? 0 : HEAD_START_NANOS, () -> select(relay));
+                                // After a pause, a server responds on all routes at once.
+                                after(presentFailed ? 0 : HeadStart.MIN_NANOS, () -> select(relay));
                             } else if (++failedRelays == candidates.size()) {
                                 end(false);
                             }
@@ -375,7 +393,7 @@ public final class RouteSelector {
         }
 
         private void select(Relay relay) {
-            if (!presentWorks && Objects.equals(route.relay, present)) {
+            if (!keepsPresentRoute() && Objects.equals(route.relay, present)) {
                 change(route, relay.address());
             }
             end(true);
