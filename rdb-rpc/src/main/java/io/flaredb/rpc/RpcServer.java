@@ -3,6 +3,7 @@ package io.flaredb.rpc;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessInterceptor;
 import io.flaredb.rpc.auth.AuditInterceptor;
+import io.flaredb.rpc.auth.AuditLog;
 import io.flaredb.rpc.auth.CallRejector;
 import io.flaredb.rpc.auth.MessageAccessInterceptor;
 import io.flaredb.rpc.auth.PeerCertificate;
@@ -343,6 +344,10 @@ public final class RpcServer implements AutoCloseable {
 
     public void releaseClientSlot() {
         connections.releaseClientSlot();
+    }
+
+    public AuditLog audit() {
+        return access.audit();
     }
 
     /** Returns the event loop on which the calling handler runs. */

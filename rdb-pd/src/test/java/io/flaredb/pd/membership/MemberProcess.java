@@ -11,6 +11,8 @@ import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.rpc.tunnel.TunnelService;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
@@ -43,6 +45,7 @@ final class MemberProcess implements AutoCloseable {
                         services.all(),
                         GRACE,
                         new EventLoops());
+        services.describeClusterTo(TunnelService.serve(rpc, ServerAddress.of(rpc.address())));
         node.serveRaftWith(rpc::add);
         node.start(rpc.address().toString());
         channel = RpcChannel.to(rpc.address(), InsecureChannelCredentials.create()).build();

@@ -27,6 +27,8 @@ import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.RemoveMemberRequest;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.TransferPdLeaderRequest;
+import io.flaredb.proto.tunnel.OpenTunnelRequest;
+import io.flaredb.proto.tunnel.TunnelGrpc;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
@@ -262,6 +264,16 @@ class MembershipTest {
                                                                 == StoreLifecycle
                                                                         .STORE_LIFECYCLE_DECOMMISSIONED));
         assertThat(done.members().members()).containsExactly(b.node.info().getResponder());
+
+        var tunnel = TunnelGrpc.newBlockingV2Stub(b.stub().getChannel()).openTunnel();
+        var toFormerStore = OpenTunnelRequest.newBuilder().setAddress(a.address().toString());
+        assertThatThrownBy(
+                        () -> {
+                            tunnel.write(toFormerStore.build());
+                            tunnel.read();
+                        })
+                .as("the address may now belong to another service")
+                .hasMessageContaining("NOT_FOUND");
     }
 
     @Test

@@ -16,18 +16,18 @@ import org.slf4j.LoggerFactory;
 import org.slf4j.spi.LoggingEventBuilder;
 
 /**
- * Writes denials and administrative actions to the logger {@value #LOGGER}, at the info level and
- * with key-value pairs. Every value is printable ASCII of bounded length.
+ * Writes denials, tunnels and administrative actions to the logger {@value #LOGGER}, at the info
+ * level and with key-value pairs. Every value is printable ASCII of bounded length.
  *
- * <p>Denials are rate-limited, because a caller without credentials could otherwise displace all
- * other entries. Each user has a separate limit, so one user cannot hide the denials of another.
+ * <p>Denials and tunnels are rate-limited, because any caller could otherwise displace all other
+ * entries. Each user has a separate limit, so one user cannot hide the denials of another.
  * Thread-safe.
  */
 public final class AuditLog {
     /** The name of the SLF4J logger. */
     public static final String LOGGER = "io.flaredb.audit";
 
-    static final int MAX_DENIALS_PER_CALLER = 20;
+    static final int MAX_ENTRIES_PER_CALLER = 20;
     static final long WINDOW_NANOS = TimeUnit.SECONDS.toNanos(10);
     private static final int MAX_CALLERS = 100;
     private static final int MAX_VALUE_CHARS = 1_024;
@@ -43,6 +43,7 @@ public final class AuditLog {
 
     // Guarded by this.
     private final Map<String, Long> denialsInWindow = new HashMap<>();
+    private final Map<String, Long> tunnelsInWindow = new HashMap<>();
     private long windowStartNanos;
 
     AuditLog() {
@@ -80,7 +81,7 @@ public final class AuditLog {
                 return;
             }
         }
-        if (isWithinLimit(caller.name())) {
+        if (isWithinLimit(denialsInWindow, caller.name())) {
             withResult(entry("denied", caller, operation), status).log("access denied");
         }
     }
@@ -106,32 +107,51 @@ public final class AuditLog {
                 .log("administrative action finished");
     }
 
-    /** Reports the suppressed denials if their window has ended. Call it periodically. */
+    /**
+     * Records that this server relays a connection.
+     *
+     * @param source the local address of that connection, which the target logs as its peer
+     */
+    public void tunnelOpened(
+            CallerIdentity caller, InetSocketAddress source, InetSocketAddress target) {
+        if (isWithinLimit(tunnelsInWindow, caller.name())) {
+            entry("tunnel", caller, "OpenTunnel")
+                    .addKeyValue("source", format(source))
+                    .addKeyValue("target", format(target))
+                    .log("tunnel opened");
+        }
+    }
+
+    /** Reports the suppressed entries if their window has ended. Call it periodically. */
     public synchronized void reportSuppressed() {
         long now = nanoClock.getAsLong();
         if (now - windowStartNanos < WINDOW_NANOS) {
             return;
         }
-        denialsInWindow.forEach((name, count) -> {
-            if (count > MAX_DENIALS_PER_CALLER) {
-                log.atInfo()
-                        .addKeyValue("event", "denials_suppressed")
-                        .addKeyValue("user", name)
-                        .addKeyValue("count", count - MAX_DENIALS_PER_CALLER)
-                        .log("further denials were not logged");
-            }
-        });
-        denialsInWindow.clear();
+        endWindow(denialsInWindow, "denials");
+        endWindow(tunnelsInWindow, "tunnels");
         windowStartNanos = now;
     }
 
-    private synchronized boolean isWithinLimit(String caller) {
+    private void endWindow(Map<String, Long> counts, String kind) {
+        counts.forEach((name, count) -> {
+            if (count > MAX_ENTRIES_PER_CALLER) {
+                log.atInfo()
+                        .addKeyValue("event", kind + "_suppressed")
+                        .addKeyValue("user", name)
+                        .addKeyValue("count", count - MAX_ENTRIES_PER_CALLER)
+                        .log("further " + kind + " were not logged");
+            }
+        });
+        counts.clear();
+    }
+
+    private synchronized boolean isWithinLimit(Map<String, Long> counts, String caller) {
         reportSuppressed();
         String name = printable(caller);
-        boolean isTracked =
-                denialsInWindow.size() < MAX_CALLERS || denialsInWindow.containsKey(name);
-        return denialsInWindow.merge(isTracked ? name : OTHER_CALLERS, 1L, Long::sum)
-                <= MAX_DENIALS_PER_CALLER;
+        boolean isTracked = counts.size() < MAX_CALLERS || counts.containsKey(name);
+        return counts.merge(isTracked ? name : OTHER_CALLERS, 1L, Long::sum)
+                <= MAX_ENTRIES_PER_CALLER;
     }
 
     private LoggingEventBuilder entry(String event, CallerIdentity caller, String operation) {
@@ -144,15 +164,14 @@ public final class AuditLog {
             entry = entry.addKeyValue("token_id", printable(caller.tokenId()));
         }
         if (caller.address() instanceof InetSocketAddress address) {
-            String host = address.getHostString();
-            entry =
-                    entry.addKeyValue(
-                            "peer",
-                            (host.contains(":") ? "[" + host + "]" : host)
-                                    + ":"
-                                    + address.getPort());
+            entry = entry.addKeyValue("peer", format(address));
         }
         return entry.addKeyValue("operation", printable(operation));
+    }
+
+    private static String format(InetSocketAddress address) {
+        String host = address.getHostString();
+        return printable((host.contains(":") ? "[" + host + "]" : host) + ":" + address.getPort());
     }
 
     private static String authenticationOf(CallerIdentity caller) {

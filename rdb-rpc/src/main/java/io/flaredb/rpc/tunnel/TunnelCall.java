@@ -5,6 +5,8 @@ import io.flaredb.proto.connect.ConnectFailures;
 import io.flaredb.proto.tunnel.OpenTunnelRequest;
 import io.flaredb.proto.tunnel.OpenTunnelResponse;
 import io.flaredb.rpc.RpcServer;
+import io.flaredb.rpc.auth.CallerIdentity;
+import io.grpc.Grpc;
 import io.grpc.Metadata;
 import io.grpc.ServerCall;
 import io.grpc.Status;
@@ -38,6 +40,7 @@ final class TunnelCall extends ServerCall.Listener<OpenTunnelRequest> {
     private final TunnelService service;
     private final RpcServer server;
     private final EventLoop loop;
+    private final CallerIdentity caller;
     private @Nullable Channel socket;
     private boolean ended;
 
@@ -49,6 +52,9 @@ final class TunnelCall extends ServerCall.Listener<OpenTunnelRequest> {
         this.service = service;
         this.server = server;
         this.loop = server.currentLoop();
+        this.caller =
+                CallerIdentity.current()
+                        .from(call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR));
     }
 
     @Override
@@ -107,6 +113,9 @@ final class TunnelCall extends ServerCall.Listener<OpenTunnelRequest> {
         connecting.addListener(result -> {
             if (result.isSuccess()) {
                 connecting.channel().closeFuture().addListener(_ -> server.releaseClientSlot());
+                if (connecting.channel().localAddress() instanceof InetSocketAddress source) {
+                    server.audit().tunnelOpened(caller, source, target);
+                }
             } else {
                 server.releaseClientSlot();
                 fail(result.cause());

@@ -16,12 +16,16 @@ import io.flaredb.proto.auth.Role;
 import io.flaredb.proto.auth.User;
 import io.flaredb.proto.auth.WhoAmIRequest;
 import io.flaredb.proto.auth.WhoAmIResponse;
+import io.flaredb.proto.tunnel.OpenTunnelRequest;
+import io.flaredb.proto.tunnel.TunnelGrpc;
 import io.flaredb.rpc.ConnectionLimits;
 import io.flaredb.rpc.EventLoops;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.address.ServerAddress;
+import io.flaredb.rpc.tunnel.TunnelService;
 import io.flaredb.testcerts.TestCertificates;
 import io.grpc.BindableService;
 import io.grpc.CallOptions;
@@ -316,12 +320,12 @@ class AccessInterceptorTest {
 
     @Test
     void limitsDenialsForEachUserAndCountsTheSuppressedOnes() {
-        for (int i = 0; i < AuditLog.MAX_DENIALS_PER_CALLER + 5; i++) {
+        for (int i = 0; i < AuditLog.MAX_ENTRIES_PER_CALLER + 5; i++) {
             audit.denied(CallerIdentity.ANONYMOUS, "RawGet", Status.UNAUTHENTICATED);
         }
         audit.denied(CallerIdentity.user("alice"), "RawGet", Status.PERMISSION_DENIED);
         assertThat(lines())
-                .hasSize(AuditLog.MAX_DENIALS_PER_CALLER + 1)
+                .hasSize(AuditLog.MAX_ENTRIES_PER_CALLER + 1)
                 .last()
                 .asString()
                 .contains("user=alice");
@@ -330,13 +334,43 @@ class AccessInterceptorTest {
                                 .tag("reason", "unauthenticated")
                                 .functionCounter()
                                 .count())
-                .isEqualTo(AuditLog.MAX_DENIALS_PER_CALLER + 5);
+                .isEqualTo(AuditLog.MAX_ENTRIES_PER_CALLER + 5);
 
         nanos.addAndGet(AuditLog.WINDOW_NANOS);
 
         await().untilAsserted(() ->
                 assertThat(lines().getLast())
                         .startsWith("event=denials_suppressed user=anonymous count=5"));
+    }
+
+    @Test
+    void recordsWhoOpensATunnel() throws Exception {
+        var _ = TunnelService.serve(server, ServerAddress.of(server.address()));
+        var tunnel =
+                TunnelGrpc.newBlockingV2Stub(connect(ca.node().channelCredentials())).openTunnel();
+
+        tunnel.write(
+                OpenTunnelRequest.newBuilder().setAddress(server.address().toString()).build());
+        tunnel.read();
+
+        assertThat(lines())
+                .contains(
+                        "event=tunnel user=node auth=certificate peer=127.0.0.1:PORT operation=OpenTunnel source=127.0.0.1:PORT target=127.0.0.1:PORT tunnel opened");
+    }
+
+    @Test
+    void limitsTunnelsSeparatelyFromDenials() {
+        CallerIdentity alice = CallerIdentity.user("alice");
+        for (int i = 0; i <= AuditLog.MAX_ENTRIES_PER_CALLER; i++) {
+            audit.tunnelOpened(alice, server.address().resolve(), server.address().resolve());
+        }
+        audit.denied(alice, "RawGet", Status.PERMISSION_DENIED);
+        assertThat(lines().getLast()).startsWith("event=denied");
+
+        nanos.addAndGet(AuditLog.WINDOW_NANOS);
+        audit.reportSuppressed();
+
+        assertThat(lines().getLast()).startsWith("event=tunnels_suppressed user=alice count=1");
     }
 
     /** SLF4J puts the key-value pairs before the message for this logger. */
