@@ -24,6 +24,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -62,6 +63,9 @@ public final class ChannelPool implements AutoCloseable {
     /** A connection that has received data this recently is drained when its route changes. */
     private static final Duration RECENT_DATA = Duration.ofMillis(250);
 
+    /** Each attempt to reach a dead server through a tunnel costs the relay a handshake. */
+    private static final Duration TUNNEL_RETRY_INTERVAL = Duration.ofMillis(500);
+
     /** Keeps the requests on the batch stream below their default per-attempt timeout. */
     private static final Duration MEDIUM_TARGET_DELAY = Duration.ofMillis(250);
 
@@ -89,13 +93,24 @@ public final class ChannelPool implements AutoCloseable {
             CongestionWindow largeRequests,
             ChannelActivityInterceptor activity,
             ConnectProgress progress,
-            IdentityInterceptor identity) {
+            IdentityInterceptor identity,
+            AtomicLong lastRetryNanos) {
         boolean isUsable() {
             return !activity.isBroken() && identity.isCurrent();
         }
 
         boolean isConnected() {
             return channel.getState(false) == ConnectivityState.READY;
+        }
+
+        void resetBackoff() {
+            long now = System.nanoTime();
+            long last = lastRetryNanos.get();
+            if (relay == null
+                    || (now - last >= TUNNEL_RETRY_INTERVAL.toNanos()
+                            && lastRetryNanos.compareAndSet(last, now))) {
+                channel.resetConnectBackoff();
+            }
         }
 
         /** Shuts down gracefully; in-flight calls continue. */
@@ -276,7 +291,8 @@ public final class ChannelPool implements AutoCloseable {
                 new CongestionWindow(LARGE_TARGET_DELAY, MAX_WINDOW_BYTES, System::nanoTime),
                 activity,
                 progress,
-                authentication);
+                authentication,
+                new AtomicLong(System.nanoTime()));
     }
 
     /**
@@ -449,11 +465,11 @@ public final class ChannelPool implements AutoCloseable {
     }
 
     /**
-     * Lets the next call connect immediately. gRPC's own reconnect backoff of up to two minutes is
-     * unnecessary, because the retry loop already backs off.
+     * Lets the next call connect immediately, or soon if it needs a tunnel. gRPC's own reconnect
+     * backoff of up to two minutes is unnecessary, because the retry loop already backs off.
      */
     public void retryConnecting(HostAndPort address) {
-        channel(address).resetConnectBackoff();
+        connection(address).resetBackoff();
         if (!isConnected(address)) {
             suspectRoute(address);
         }
@@ -466,11 +482,11 @@ public final class ChannelPool implements AutoCloseable {
      */
     public void reconnect(HostAndPort address) {
         suspectRoute(address);
-        ManagedChannel channel = channel(address);
-        if (channel.getState(false) == ConnectivityState.READY) {
-            channel.enterIdle();
+        Connection connection = connection(address);
+        if (connection.isConnected()) {
+            connection.channel().enterIdle();
         } else {
-            channel.resetConnectBackoff();
+            connection.resetBackoff();
         }
     }
 

@@ -1,13 +1,24 @@
 package io.flaredb.client.transport;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import com.google.common.net.HostAndPort;
+import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.metrics.ClientMetrics;
+import io.grpc.Attributes;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
+import io.grpc.Server;
+import io.grpc.ServerTransportFilter;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import java.io.IOException;
+import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 class ChannelPoolTest {
     private static final HostAndPort FORMER = Addresses.parse("127.0.0.1:1");
@@ -46,6 +57,51 @@ class ChannelPoolTest {
 
             assertThat(channels.channel(FORMER)).isSameAs(former);
             assertThat(former.isShutdown()).isFalse();
+        }
+    }
+
+    @Test
+    @Timeout(60)
+    void retriesDoNotFloodARelayWithConnections() throws IOException {
+        AtomicLong connections = new AtomicLong();
+        Server relay = // has no services, so every tunnel fails
+                NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0))
+                        .addTransportFilter(
+                                new ServerTransportFilter() {
+                                    @Override
+                                    public Attributes transportReady(Attributes attributes) {
+                                        connections.incrementAndGet();
+                                        return attributes;
+                                    }
+                                })
+                        .build()
+                        .start();
+        try (Timer timer = new Timer("test");
+                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+            RouteSelector.install(
+                    new RouteSelector.Pools(channels, channels, List.of(channels)),
+                    List.of(HostAndPort.fromParts("127.0.0.1", relay.getPort())),
+                    /* endpointsOnly= */ true,
+                    () -> 0,
+                    new ClientMetrics() {},
+                    timer);
+            channels.channel(PRESENT).getState(/* requestConnection= */ true);
+            await().atMost(Duration.ofSeconds(30)).until(() -> connections.get() > 0);
+            long startNanos = System.nanoTime();
+            long before = connections.get();
+
+            await().atMost(Duration.ofSeconds(30))
+                    .pollInterval(Duration.ofMillis(1))
+                    .until(() -> {
+                        channels.retryConnecting(PRESENT);
+                        return connections.get() >= before + 8;
+                    });
+
+            // A slow machine only makes this longer.
+            assertThat(Duration.ofNanos(System.nanoTime() - startNanos))
+                    .isGreaterThan(Duration.ofSeconds(1));
+        } finally {
+            relay.shutdownNow();
         }
     }
 }
