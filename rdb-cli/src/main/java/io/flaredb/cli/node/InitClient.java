@@ -139,13 +139,10 @@ public final class InitClient {
                 alreadyInitialized = true;
                 throw new CommandException(
                         ExitCode.FAILED,
-                        "the cluster is already initialized: %s belongs to cluster %s%s"
+                        "the cluster is already initialized: %s belongs to cluster %s; if its PD data is lost, run 'flaredb recover pd'"
                                 .formatted(
                                         probe.address(),
-                                        Long.toUnsignedString(info.getClusterId()),
-                                        info.getLeaderId() == 0
-                                                ? "; if its PD data is lost, run 'flaredb recover pd'"
-                                                : ""));
+                                        Long.toUnsignedString(info.getClusterId())));
             } else if (target == null) {
                 target = probe.address();
             }

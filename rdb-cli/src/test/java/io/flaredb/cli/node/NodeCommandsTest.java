@@ -82,7 +82,7 @@ class NodeCommandsTest {
         assertThat(further.out())
                 .contains("flaredb node ready: " + d + " store 4 cluster " + cluster);
         assertThat(CliRun.words("raw put k v --endpoints", d).exitCode()).isZero();
-        assertThat(init(d).err()).contains("already initialized", cluster);
+        assertThat(init(d).err()).contains("already initialized", cluster, "flaredb recover pd");
     }
 
     @Test
