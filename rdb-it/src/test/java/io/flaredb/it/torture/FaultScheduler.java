@@ -58,13 +58,23 @@ final class FaultScheduler {
             }
             active.add(begin(of, random.split()));
         }
+        checkAvailability(active);
         Pacer.sleep(
                 Collections.max(
                         active.stream()
                                 .map(each -> each.fault().duration(round.duration()))
                                 .toList()));
+        checkAvailability(active); // leadership must not have returned to the faulty node
+        for (ActiveFault each : active) {
+            runOrReport(each.of(), "heal", () -> each.fault().heal(cluster));
+            timeline.recordHealed(each.of(), each.atNanos());
+        }
+        recovery.awaitHealthy();
+    }
+
+    private void checkAvailability(List<ActiveFault> active) throws Exception {
         // A node with corrupt data may exit at any time, and would be a second faulty node.
-        if (round.faults().size() == 1
+        if (active.size() == 1
                 && active.getFirst().fault().affectsOneNode()
                 && cluster.corruptServer().isEmpty()) {
             long fromNanos = timeline.nanos();
@@ -73,11 +83,6 @@ final class FaultScheduler {
                     "availability checked in %.1f s"
                             .formatted((timeline.nanos() - fromNanos) / 1e9));
         }
-        for (ActiveFault each : active) {
-            runOrReport(each.of(), "heal", () -> each.fault().heal(cluster));
-            timeline.recordHealed(each.of(), each.atNanos());
-        }
-        recovery.awaitHealthy();
     }
 
     private ActiveFault begin(FaultType of, SplittableRandom random) {

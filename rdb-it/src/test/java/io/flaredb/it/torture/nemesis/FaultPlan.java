@@ -3,6 +3,7 @@ package io.flaredb.it.torture.nemesis;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Random;
 import java.util.Set;
@@ -17,6 +18,10 @@ public final class FaultPlan {
     private final Random random;
     private final List<FaultType> classes;
     private final List<FaultType> remaining = new ArrayList<>();
+
+    /** These first occur alone, because availability is checked only during a single fault. */
+    private final Set<FaultType> dueAlone =
+            EnumSet.of(FaultType.CLOSED_PORT, FaultType.CLIENT_PARTITION);
 
     /**
      * One round of faults.
@@ -41,9 +46,12 @@ public final class FaultPlan {
 
     public Round next() {
         List<FaultType> faults = new ArrayList<>(List.of(draw()));
-        if (classes.size() > 1 && random.nextInt(ROUNDS_PER_DOUBLE_FAULT) == 0) {
+        boolean alone = dueAlone.remove(faults.getFirst());
+        if (classes.size() > 1 && random.nextInt(ROUNDS_PER_DOUBLE_FAULT) == 0 && !alone) {
             FaultType second = draw();
-            if (second != faults.getFirst() && !bothMayLoseData(second, faults.getFirst())) {
+            if (dueAlone.contains(second)) {
+                remaining.add(second);
+            } else if (second != faults.getFirst() && !bothMayLoseData(second, faults.getFirst())) {
                 faults.add(second);
             }
         }

@@ -35,6 +35,16 @@ class FaultPlanTest {
                                 .hasSizeLessThan(2));
     }
 
+    @Test
+    void everySeedHasEachPartialNetworkFaultAloneEarly() {
+        for (int seed = 0; seed < 100; seed++) {
+            assertThat(rounds(seed, ALL.size()))
+                    .as("seed %d", seed)
+                    .map(FaultPlan.Round::faults)
+                    .contains(List.of(FaultType.CLOSED_PORT), List.of(FaultType.CLIENT_PARTITION));
+        }
+    }
+
     private static List<FaultPlan.Round> rounds(long seed, int count) {
         FaultPlan plan = new FaultPlan(seed, ALL);
         return Stream.generate(plan::next).limit(count).toList();
