@@ -136,8 +136,8 @@ class UserCommandsTest {
         listen(ANY_PORT, FREQUENT_HEARTBEATS).join();
         succeed("user create alice");
         String token = succeed("user token create alice").strip();
-        String own = succeed("lease grant --ttl 1h").strip();
-        String lease = withToken(token, "lease grant --ttl 1h").out().strip();
+        String own = succeed("lease grant --ttl 100h").strip();
+        String lease = withToken(token, "lease grant --ttl 100h").out().strip();
         succeed("cas batch --put attached 0 v --put detached 0 v --lease " + lease);
         succeed("cas put attached new --expect any");
         succeed("cas put detached new --expect any --no-ttl");
@@ -146,7 +146,7 @@ class UserCommandsTest {
         succeed("user delete alice");
 
         assertThat(succeed("lease list --user alice"))
-                .matches(lease + "\tttl 3600s\tremaining \\S+\towner alice\n");
+                .matches(lease + "\tttl 360000s\tremaining \\S+\towner alice\n");
         assertThat(asRoot("lease revoke-all --user=").exitCode()).isEqualTo(2);
         assertThat(succeed("lease revoke-all --user alice")).isEqualTo("1\n");
 

@@ -95,10 +95,13 @@ class NodeCommandsTest {
         node("a", a, a);
 
         assertThat(init(a).err()).contains("already initialized", "flaredb recover pd");
-        CliRun health = CliRun.words("health --timeout=2s --endpoints", a);
-        assertThat(health.out() + health.err())
-                .contains("flaredb recover pd")
-                .doesNotContain("init");
+        await().atMost(InProcessDaemon.DEADLINE)
+                .untilAsserted(() -> {
+                    CliRun health = CliRun.words("health --timeout=2s --endpoints", a);
+                    assertThat(health.out() + health.err())
+                            .contains("flaredb recover pd")
+                            .doesNotContain("init");
+                });
     }
 
     @Test

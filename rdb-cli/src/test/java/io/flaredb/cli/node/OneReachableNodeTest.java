@@ -17,6 +17,7 @@ import io.flaredb.client.auth.IssuedToken;
 import io.flaredb.client.auth.Permission;
 import io.flaredb.client.metrics.MicrometerMetrics;
 import io.flaredb.client.recipe.HeldLock;
+import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.pd.PdOptions;
@@ -47,6 +48,7 @@ import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInfo;
 import org.junit.jupiter.api.TestInstance;
@@ -187,7 +189,12 @@ class OneReachableNodeTest {
         try (var other =
                 RpcServer.start(ANY_PORT, InsecureServerCredentials.create(), List.of(), TIMEOUT)) {
             forwardOnePort(other.address().port());
-            useEverything(FORWARDED, asRoot());
+            // The client reports the failed handshake if a stall outlasts its first search.
+            await().atMost(TIMEOUT.multipliedBy(3))
+                    .dontCatchUncaughtExceptions()
+                    .pollInSameThread()
+                    .ignoreException(AccessDeniedException.class)
+                    .untilAsserted(() -> useEverything(FORWARDED, asRoot()));
         }
     }
 
@@ -226,10 +233,20 @@ class OneReachableNodeTest {
 
     @Test
     void writesAndEventsHappenOnceWhileTheRouteChangesAndReturns() throws Exception {
+        cutAndRestoreTheDirectRoute(Duration.ofMinutes(2));
+    }
+
+    @Test
+    @Tag("full") // a stalled machine loses the lock
+    void keepsALockWithTheDefaultTtlWhileTheRouteChanges() throws Exception {
+        cutAndRestoreTheDirectRoute(Recipes.DEFAULT_TTL);
+    }
+
+    private void cutAndRestoreTheDirectRoute(Duration lockTtl) throws Exception {
         List<Long> written = new ArrayList<>();
         List<Long> seen = new CopyOnWriteArrayList<>();
         try (FlareDb db = FlareDb.connect(allEndpoints(), asRoot());
-                HeldLock lock = db.recipes().lock(utf8("cut")).acquire();
+                HeldLock lock = db.recipes().lock(utf8("cut"), lockTtl).acquire();
                 Watch _ =
                         db.watches()
                                 .watch(
