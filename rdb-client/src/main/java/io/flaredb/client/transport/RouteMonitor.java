@@ -39,6 +39,8 @@ final class RouteMonitor {
             case READY -> {
                 if (isDirect) {
                     checkServer(change, FIRST_INTERVAL_NANOS);
+                } else {
+                    routes.onConnected(address);
                 }
             }
             case TRANSIENT_FAILURE -> routes.suspect(address);
@@ -66,6 +68,7 @@ final class RouteMonitor {
                     if (error == null) {
                         routes.addRelay(address, response);
                         if (routes.isExpected(response)) {
+                            routes.onConnected(address);
                             return;
                         }
                     }

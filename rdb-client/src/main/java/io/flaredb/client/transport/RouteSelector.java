@@ -189,6 +189,15 @@ public final class RouteSelector {
         }
     }
 
+    /** Ends the backoff of the searches, so that a past outage does not delay the next fallback. */
+    synchronized void onConnected(HostAndPort address) {
+        ServerRoute route = route(address);
+        if (route.failedSearches > 0) {
+            route.failedSearches = 0;
+            route.nextSearchNanos = System.nanoTime();
+        }
+    }
+
     /** Returns whether a response is from the server to which the client meant to connect. */
     boolean isExpected(CheckRouteResponse response) {
         return isOwnCluster(response) && !response.getMisrouted();
@@ -335,6 +344,7 @@ public final class RouteSelector {
         private boolean presentFailed;
         private boolean relaysProbed;
         private int failedRelays;
+        private @Nullable Relay workingRelay;
 
         Search(ServerRoute route, List<Relay> candidates) {
             this.route = route;
@@ -354,7 +364,11 @@ public final class RouteSelector {
                             end(true);
                         } else {
                             presentFailed = true;
-                            probeRelays();
+                            if (workingRelay != null) {
+                                select(workingRelay);
+                            } else {
+                                probeRelays();
+                            }
                         }
                     });
             after(route.headStart.nanos(), this::probeRelays);
@@ -382,6 +396,7 @@ public final class RouteSelector {
                         reuse,
                         works -> {
                             if (works) {
+                                workingRelay = relay;
                                 reorder(relay, true);
                                 // After a pause, a server responds on all routes at once.
                                 after(presentFailed ? 0 : HeadStart.MIN_NANOS, () -> select(relay));
