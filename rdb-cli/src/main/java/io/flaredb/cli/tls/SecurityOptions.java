@@ -102,7 +102,7 @@ public final class SecurityOptions {
             throw usage(
                     "--insecure has no effect with TLS; remove either it or the --tls-* options");
         }
-        accessControl = AccessControl.enabled(Set.copyOf(nodeNames()), clock::millis);
+        accessControl = AccessControl.enabled(Set.copyOf(nodeNames()), clock);
         NodeCertificateCheck check =
                 new NodeCertificateCheck(
                         caFile,

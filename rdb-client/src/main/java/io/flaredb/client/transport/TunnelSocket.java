@@ -119,13 +119,14 @@ final class TunnelSocket extends AbstractChannel {
         if (!connected) {
             String reason = ConnectFailures.describe(status);
             Status failure =
-                    ErrorClassifier.isDenial(status)
-                            ? status
-                            : Status.UNAVAILABLE.withDescription(
-                                    (reason != null ? reason : status.getDescription())
-                                            + " (through "
-                                            + relay
-                                            + ")");
+                    (ErrorClassifier.isDenial(status) ? status : Status.UNAVAILABLE)
+                            .withDescription(
+                                    "%s (through %s)"
+                                            .formatted(
+                                                    reason != null
+                                                            ? reason
+                                                            : status.getDescription(),
+                                                    relay));
             Objects.requireNonNull(connecting).tryFailure(failure.asRuntimeException());
         }
         unsafe().close(voidPromise());

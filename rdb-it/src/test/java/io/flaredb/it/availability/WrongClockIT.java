@@ -96,15 +96,15 @@ class WrongClockIT {
 
     @Test
     @Tag("full")
-    void nodeThatStartsFirstWithAWrongClockDoesNotAdvanceTimestamps() {
+    void nodeThatStartsFirstWithAWrongClockNeitherExpiresTokensNorAdvancesTimestamps() {
         cluster.nodes().forEach(Node::kill);
-        clocks.getFirst().set(Duration.ofHours(12));
+        clocks.getFirst().set(Duration.ofDays(2));
 
         cluster.node(0).launch();
         cluster.start(cluster.node(1));
         assertThat(cluster.node(0).awaitReady()).isEmpty();
         NodeCluster.makeLeader(admin, cluster.node(0));
-        assertServes(admin);
+        assertServes(cluster.client(withToken));
 
         cluster.start(cluster.node(2));
         NodeCluster.awaitEviction(admin, cluster.node(0), "its clock is");

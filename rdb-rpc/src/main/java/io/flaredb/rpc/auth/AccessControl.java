@@ -7,11 +7,13 @@ import com.google.protobuf.ByteString;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.rpc.auth.CallerIdentity.Kind;
 import io.flaredb.rpc.auth.PolicyIndex.UserToken;
+import io.flaredb.rpc.monitor.ClusterClock;
 import io.grpc.Status;
 import io.grpc.StatusException;
 import java.security.cert.X509Certificate;
 import java.time.Instant;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -21,26 +23,34 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A check fails with one of three statuses. UNAUTHENTICATED: the credentials are missing or
  * invalid. PERMISSION_DENIED: the caller lacks a permission. UNAVAILABLE: the process has no policy
- * yet. No method blocks. Thread-safe.
+ * yet, or cannot confirm an expiry. No method blocks. Thread-safe.
  */
 public final class AccessControl {
     private static final PolicyIndex NO_POLICY = new PolicyIndex(AccessPolicy.getDefaultInstance());
 
     /** Allows everything. It is shared by all servers without TLS, so it retains no policy. */
     public static final AccessControl DISABLED =
-            new AccessControl(false, Set.of(), System::currentTimeMillis, new AuditLog());
+            new AccessControl(
+                    false, Set.of(), System::currentTimeMillis, () -> false, new AuditLog());
 
     private final boolean enabled;
     private final Set<String> nodeNames;
     private final LongSupplier wallClock;
+    private final BooleanSupplier clockIsUnverified;
     private final AuditLog audit;
     private volatile PolicyIndex index = NO_POLICY; // written under the lock of this object
 
-    AccessControl(boolean enabled, Set<String> nodeNames, LongSupplier wallClock, AuditLog audit) {
+    AccessControl(
+            boolean enabled,
+            Set<String> nodeNames,
+            LongSupplier wallClock,
+            BooleanSupplier clockIsUnverified,
+            AuditLog audit) {
         this.audit = audit;
         this.enabled = enabled;
         this.nodeNames = Set.copyOf(nodeNames);
         this.wallClock = wallClock;
+        this.clockIsUnverified = clockIsUnverified;
     }
 
     /**
@@ -51,7 +61,20 @@ public final class AccessControl {
      * @param wallClock milliseconds since the Unix epoch, for the expiry of credentials
      */
     public static AccessControl enabled(Set<String> nodeNames, LongSupplier wallClock) {
-        return new AccessControl(true, nodeNames, wallClock, new AuditLog());
+        return new AccessControl(true, nodeNames, wallClock, () -> false, new AuditLog());
+    }
+
+    /**
+     * Like {@link #enabled(Set, LongSupplier)}, but one wrong clock expires no credentials. Servers
+     * without a majority use the earliest clock, whose server would accept the credentials anyway.
+     */
+    public static AccessControl enabled(Set<String> nodeNames, ClusterClock clock) {
+        return new AccessControl(
+                true,
+                nodeNames,
+                () -> clock.limitToUndisputed(clock.millis()),
+                clock::isUnverified,
+                new AuditLog());
     }
 
     public boolean isEnabled() {
@@ -119,7 +142,7 @@ public final class AccessControl {
             return CallerIdentity.ANONYMOUS;
         }
         if (certificate.hasExpired()) { // a connection or a TLS session can outlive it
-            throw unauthenticated(
+            throw expired(
                     "the client certificate expired at %s; renew it"
                             .formatted(certificate.expiry()));
         }
@@ -207,10 +230,21 @@ public final class AccessControl {
         }
         long expiresMs = stored.token().getExpiresMs();
         if (expiresMs != 0 && wallClock.getAsLong() >= expiresMs) {
-            throw unauthenticated(
+            throw expired(
                     "token %s expired at %s; create a new one"
                             .formatted(caller.tokenId(), Instant.ofEpochMilli(expiresMs)));
         }
+    }
+
+    /** A denial is final, and would end the caller's watches and locks. */
+    private StatusException expired(String description) {
+        return clockIsUnverified.getAsBoolean()
+                ? Status.UNAVAILABLE
+                        .withDescription(
+                                "the server reaches no other server to verify its clock; if that clock is right, "
+                                        + description)
+                        .asException()
+                : unauthenticated(description);
     }
 
     /** A process without a policy cannot tell whether a user or a token exists. */

@@ -44,6 +44,7 @@ public final class ClusterClock implements InstantSource {
     private final LongSupplier systemMillis;
     private final LongSupplier nanoClock;
     private volatile State state = new Alone();
+    private volatile boolean peersMissing;
 
     /** Creates a clock that is based on the clocks of the operating system. */
     public ClusterClock() {
@@ -87,6 +88,16 @@ public final class ClusterClock implements InstantSource {
 
     public long monotonicMillis() {
         return nanoClock.getAsLong() / 1_000_000;
+    }
+
+    /** Returns whether this is the system clock only because the other servers do not respond. */
+    public boolean isUnverified() {
+        return peersMissing && state instanceof Alone;
+    }
+
+    /** Records whether any of the other servers does not respond. */
+    public void setPeersMissing(boolean missing) {
+        peersMissing = missing;
     }
 
     /** Returns whether a majority has agreed on a time. */

@@ -261,6 +261,7 @@ public final class PeerMonitor implements AutoCloseable {
     }
 
     private synchronized void updateClock() {
+        boolean peersMissing = links.values().stream().anyMatch(link -> link.sample() == null);
         Collection<Sample> samples = samples();
         if (!samples.isEmpty() && (reachesMajority() || !clock.isAgreed())) {
             lastContactMillis = clock.monotonicMillis();
@@ -271,6 +272,7 @@ public final class PeerMonitor implements AutoCloseable {
                 || links.values().stream().anyMatch(PeerLink::hasExpiredCertificate)) {
             clock.reset();
         }
+        clock.setPeersMissing(peersMissing);
     }
 
     /** A minority may share one machine, and therefore one wrong clock. */

@@ -80,6 +80,7 @@ class AccessInterceptorTest {
                     true,
                     Set.of("db1.example"),
                     () -> System.currentTimeMillis() + clockOffsetMs.get(),
+                    () -> false,
                     audit);
     private final MeterRegistry metrics = new SimpleMeterRegistry();
     private final List<ManagedChannel> channels = new ArrayList<>();

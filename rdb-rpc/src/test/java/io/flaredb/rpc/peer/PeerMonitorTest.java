@@ -3,16 +3,22 @@ package io.flaredb.rpc.peer;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
+import io.flaredb.rpc.auth.AccessControl;
+import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.monitor.ClusterClock;
 import io.flaredb.rpc.monitor.ServerCondition;
 import io.flaredb.rpc.monitor.ServerCondition.Diagnosis;
 import io.grpc.InsecureServerCredentials;
+import io.grpc.Status.Code;
+import io.grpc.StatusException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
@@ -56,6 +62,23 @@ class PeerMonitorTest {
 
         Diagnosis diagnosis() {
             return condition.diagnosis();
+        }
+
+        Code checkToken(long expiresMs) {
+            AccessPolicy.Builder policy = AccessPolicy.newBuilder();
+            policy.addUsersBuilder()
+                    .setName("app")
+                    .addTokensBuilder()
+                    .setId("t")
+                    .setExpiresMs(expiresMs);
+            AccessControl access = AccessControl.enabled(Set.of(), clock);
+            access.update(policy.build());
+            try {
+                var _ = access.privilegesOf(access.onBehalfOf(CallerIdentity.NODE, "app", "t"));
+                return Code.OK;
+            } catch (StatusException e) {
+                return e.getStatus().getCode();
+            }
         }
 
         void stop() {
@@ -163,6 +186,39 @@ class PeerMonitorTest {
 
         assertThat(a.diagnosis().impairment()).contains("no majority");
         assertThat(a.clock.limitToUndisputed(a.clock.millis())).isEqualTo(NOW);
+    }
+
+    @Test
+    void twoServersThatNeverAgreedExpireATokenByTheEarlierClock() {
+        c.stop();
+        a.systemMillis = NOW + DAY;
+
+        runUntil(() -> a.diagnosis().isImpaired());
+
+        assertThat(a.checkToken(NOW + 1)).isEqualTo(Code.OK);
+        assertThat(a.checkToken(NOW)).isEqualTo(Code.UNAUTHENTICATED);
+    }
+
+    @Test
+    void expiryIsNotFinalUntilTheServerHasReadAnotherClock() {
+        b.stop();
+        c.stop();
+
+        a.condition.compareClocks();
+
+        assertThat(a.checkToken(NOW + 1)).isEqualTo(Code.OK);
+        assertThat(a.checkToken(NOW)).isEqualTo(Code.UNAVAILABLE);
+    }
+
+    @Test
+    void onlyServerExpiresATokenByItsOwnClock() {
+        b.stop();
+        c.stop();
+        servers.retainAll(List.of(a));
+
+        a.condition.compareClocks();
+
+        assertThat(a.checkToken(NOW)).isEqualTo(Code.UNAUTHENTICATED);
     }
 
     @Test
