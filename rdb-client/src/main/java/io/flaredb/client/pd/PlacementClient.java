@@ -43,6 +43,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.function.LongFunction;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** Queries the placement driver for cluster, store and region metadata. Thread-safe. */
 public final class PlacementClient {
@@ -120,7 +121,10 @@ public final class PlacementClient {
                     for (PdMember member : info.getMembersList()) {
                         all =
                                 all.thenCombine(
-                                        probeAnyRoute(member, deadline),
+                                        member.getId() == info.getResponder().getId()
+                                                ? CompletableFuture.completedFuture(
+                                                        problemOf(member, info))
+                                                : probeAnyRoute(member, deadline),
                                         (others, own) ->
                                                 Stream.concat(others.stream(), own.stream())
                                                         .toList());
@@ -148,21 +152,23 @@ public final class PlacementClient {
     }
 
     private CompletableFuture<Optional<String>> probe(PdMember member, long timeoutNanos) {
+        return Futures.started(() -> connection.clusterInfo(member.getAddress(), timeoutNanos))
+                .handle((info, error) -> problemOf(member, info));
+    }
+
+    private static Optional<String> problemOf(
+            PdMember member, @Nullable GetClusterInfoResponse response) {
         String name =
                 "PD member " + Long.toUnsignedString(member.getId()) + " at " + member.getAddress();
-        return Futures.started(() -> connection.clusterInfo(member.getAddress(), timeoutNanos))
-                .handle((info, error) -> {
-                    if (error != null) {
-                        return Optional.of(name + " does not respond");
-                    }
-                    if (!info.getImpairment().isEmpty()) {
-                        return Optional.of(name + " avoids leadership: " + info.getImpairment());
-                    }
-                    return info.getResponder().getId() == member.getId()
-                            ? Optional.empty()
-                            : Optional.of(
-                                    name + " is gone: the server there does not have its data");
-                });
+        if (response == null) {
+            return Optional.of(name + " does not respond");
+        }
+        if (!response.getImpairment().isEmpty()) {
+            return Optional.of(name + " avoids leadership: " + response.getImpairment());
+        }
+        return response.getResponder().getId() == member.getId()
+                ? Optional.empty()
+                : Optional.of(name + " is gone: the server there does not have its data");
     }
 
     /**

@@ -196,4 +196,19 @@ class PdFailoverTest {
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessage("the list has 65 endpoints; the maximum is 64");
     }
+
+    @Test
+    void healthDoesNotBlameTheMemberThatRespondsAtAForwardedPort() {
+        announce(-1, 0);
+        try (ScriptedServer forwarded = ScriptedServer.start(members.get(0));
+                FlareDb db = FlareDb.connect(forwarded.address(), LONG_TIMEOUT)) {
+            servers.forEach(ScriptedServer::stop);
+
+            assertThat(db.cluster().health().problems())
+                    .filteredOn(problem -> problem.startsWith("PD member"))
+                    .containsExactly(
+                            "PD member 2 at " + address(1) + " does not respond",
+                            "PD member 3 at " + address(2) + " does not respond");
+        }
+    }
 }
