@@ -14,10 +14,12 @@ import io.flaredb.it.process.FlareProcess.ProcessResult;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests adding one server and removing another while clients write. */
+@Tag("full")
 class MembershipIT {
     private static final int SERVERS = 3;
     private static final Duration OPERATION_TIMEOUT = Duration.ofSeconds(20);

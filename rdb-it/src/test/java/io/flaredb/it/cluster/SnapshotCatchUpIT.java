@@ -12,6 +12,7 @@ import java.util.Queue;
 import java.util.Random;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Semaphore;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -19,6 +20,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Tests that a server catches up from a snapshot when the log entries that it missed have been
  * compacted.
  */
+@Tag("full")
 class SnapshotCatchUpIT {
     private static final int WRITES = Integer.getInteger("flaredb.it.missedWrites", 10_000);
 
