@@ -18,6 +18,7 @@
   <modules>
     <module>rdb-bytes</module>
     <module>rdb-proto</module>
+    <module>rdb-net</module>
     <module>rdb-cert</module>
     <module>tools/testcerts</module>
     <module>rdb-rpc</module>
@@ -29,6 +30,7 @@
     <module>rdb-client</module>
     <module>rdb-server</module>
     <module>rdb-embedded</module>
+    <module>rdb-node</module>
     <module>tools/bench</module>
     <module>rdb-cli</module>
     <module>tools/fuzz</module>
@@ -102,6 +104,11 @@
       </dependency>
       <dependency>
         <groupId>io.flaredb</groupId>
+        <artifactId>rdb-net</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
         <artifactId>rdb-cert</artifactId>
         <version>${project.version}</version>
       </dependency>
@@ -153,6 +160,11 @@
       <dependency>
         <groupId>io.flaredb</groupId>
         <artifactId>rdb-embedded</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.flaredb</groupId>
+        <artifactId>rdb-node</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

@@ -19,7 +19,7 @@
   <dependencies>
     <dependency>
       <groupId>io.flaredb</groupId>
-      <artifactId>rdb-proto</artifactId>
+      <artifactId>rdb-net</artifactId>
     </dependency>
     <dependency>
       <groupId>org.bouncycastle</groupId>

@@ -66,6 +66,7 @@
                     requires transitive io.flaredb.client;
                     requires io.flaredb.jraft;
                     requires io.flaredb.kv;
+                    requires io.flaredb.net;
                     requires io.flaredb.pd;
                     requires io.flaredb.proto;
                     requires io.flaredb.raft;
@@ -86,7 +87,7 @@
                     requires jdk.management;
                     requires jdk.unsupported;
 
-                    provides io.flaredb.client.spi.EmbeddedProvider with io.flaredb.embedded.EmbeddedFlareDb;
+                    provides io.flaredb.client.internal.spi.EmbeddedProvider with io.flaredb.embedded.EmbeddedFlareDb;
                   }
                 </moduleInfoSource>
               </module>

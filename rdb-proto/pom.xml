@@ -8,7 +8,7 @@
   </parent>
 
   <artifactId>rdb-proto</artifactId>
-  <description>The wire protocol: the .proto files, their generated stubs, the table of key-value RPCs and host name resolution.</description>
+  <description>The wire protocol: the .proto files, their generated stubs and the table of key-value RPCs.</description>
 
   <properties>
     <flaredb.module.name>io.flaredb.proto</flaredb.module.name>

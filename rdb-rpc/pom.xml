@@ -24,6 +24,10 @@
       <artifactId>rdb-proto</artifactId>
     </dependency>
     <dependency>
+      <groupId>io.flaredb</groupId>
+      <artifactId>rdb-net</artifactId>
+    </dependency>
+    <dependency>
       <groupId>com.google.guava</groupId>
       <artifactId>guava</artifactId>
     </dependency>

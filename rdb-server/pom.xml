@@ -25,6 +25,10 @@
     </dependency>
     <dependency>
       <groupId>io.flaredb</groupId>
+      <artifactId>rdb-net</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.flaredb</groupId>
       <artifactId>rdb-rpc</artifactId>
     </dependency>
     <dependency>

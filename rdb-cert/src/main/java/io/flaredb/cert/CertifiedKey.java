@@ -1,6 +1,6 @@
 package io.flaredb.cert;
 
-import io.flaredb.proto.tls.PemFile;
+import io.flaredb.net.tls.PemFile;
 import java.io.IOException;
 import java.io.StringWriter;
 import java.io.UncheckedIOException;
@@ -25,7 +25,7 @@ public record CertifiedKey(List<X509Certificate> chain, PrivateKey key) {
     /**
      * Reads a certificate and its key from PEM files.
      *
-     * @throws io.flaredb.proto.tls.TlsFileException if a file is unusable
+     * @throws io.flaredb.net.tls.TlsFileException if a file is unusable
      */
     public static CertifiedKey read(Path certificateFile, Path keyFile) {
         PemFile certificates = PemFile.read(certificateFile);

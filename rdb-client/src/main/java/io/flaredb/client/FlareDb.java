@@ -2,8 +2,8 @@ package io.flaredb.client;
 
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.auth.Auth;
-import io.flaredb.client.factory.DefaultFlareDb;
-import io.flaredb.client.factory.EmbeddedLoader;
+import io.flaredb.client.internal.factory.DefaultFlareDb;
+import io.flaredb.client.internal.factory.EmbeddedLoader;
 import io.flaredb.client.lease.Leases;
 import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.tso.Tso;

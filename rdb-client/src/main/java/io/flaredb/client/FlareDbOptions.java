@@ -1,9 +1,9 @@
 package io.flaredb.client;
 
-import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.client.metrics.ClientMetrics;
-import io.flaredb.proto.tls.TlsFileException;
-import io.flaredb.proto.tls.TlsFiles;
+import io.flaredb.net.tls.TlsFileException;
+import io.flaredb.net.tls.TlsFiles;
 import io.grpc.ChannelCredentials;
 import io.grpc.InsecureChannelCredentials;
 import java.nio.file.Path;

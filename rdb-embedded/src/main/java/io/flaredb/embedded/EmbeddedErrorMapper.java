@@ -6,7 +6,7 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.WriteOutcome;
-import io.flaredb.client.retry.RetryableException;
+import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.server.request.RequestFailure;
 import io.flaredb.storage.ReadFailedException;

@@ -2,9 +2,9 @@ package io.flaredb.embedded;
 
 import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.SchedulerInfo;
-import io.flaredb.client.retry.Deadline;
-import io.flaredb.client.spi.SchedulingBackend;
-import io.flaredb.client.spi.SchedulingMapper;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.SchedulingBackend;
+import io.flaredb.client.internal.spi.SchedulingMapper;
 import io.flaredb.pd.execution.SchedulingAdmin;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;

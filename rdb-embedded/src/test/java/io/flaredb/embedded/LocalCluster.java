@@ -1,7 +1,7 @@
 package io.flaredb.embedded;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.server.PlacementDriverServer;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.StoreOptions;
 import io.flaredb.server.StoreServer;

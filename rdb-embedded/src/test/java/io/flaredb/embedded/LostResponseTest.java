@@ -13,7 +13,7 @@ import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.VersionedEntry;
 import io.flaredb.client.VersionedValue;
 import io.flaredb.client.WriteOutcome;
-import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.client.lease.Lease;
 import io.flaredb.client.lease.LeaseId;
 import java.io.IOException;

@@ -56,6 +56,8 @@ class ArchitectureTest {
                 .containsExactlyInAnyOrder(
                         "bytes",
                         "proto",
+                        "net",
+                        "node",
                         "cert",
                         "rpc",
                         "storage",
@@ -73,17 +75,19 @@ class ArchitectureTest {
     @CsvSource({
         "bytes,    ''",
         "proto,    ''",
-        "cert,     'proto'",
-        "rpc,      'bytes proto'",
+        "net,      'proto'",
+        "cert,     'net'",
+        "rpc,      'bytes proto net'",
         "storage,  'bytes'",
         "kv,       'bytes storage'",
-        "raft,     'bytes proto rpc storage'",
-        "pd,       'bytes proto rpc storage raft'",
-        "server,   'bytes proto rpc storage kv raft client'",
-        "client,   'bytes proto'",
-        "embedded, 'bytes proto rpc storage pd server client'",
+        "raft,     'bytes proto net rpc storage'",
+        "pd,       'bytes proto net rpc storage raft'",
+        "server,   'bytes proto net rpc storage kv raft client'",
+        "client,   'bytes proto net'",
+        "embedded, 'bytes proto net rpc storage pd server client'",
+        "node,     'bytes proto net rpc storage pd server'",
         "bench,    'bytes client'",
-        "cli,      'bytes proto cert rpc storage pd server client embedded bench'"
+        "cli,      'bytes proto net cert rpc storage pd server client embedded node bench'"
     })
     void moduleDependsOnlyOnLowerModules(String module, String lowerModules) {
         Set<String> allowed =

@@ -1,6 +1,6 @@
 package io.flaredb.raft;
 
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
 import org.jspecify.annotations.Nullable;
 
 /**

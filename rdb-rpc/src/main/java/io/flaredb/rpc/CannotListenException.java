@@ -1,5 +1,7 @@
 package io.flaredb.rpc;
 
+import io.flaredb.net.HostAndPort;
+
 /**
  * Thrown when a server cannot bind its address, for example because the port is in use. The message
  * is a single line with the address and the reason.

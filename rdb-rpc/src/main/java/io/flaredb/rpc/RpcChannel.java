@@ -1,6 +1,7 @@
 package io.flaredb.rpc;
 
-import io.flaredb.proto.connect.HostResolver;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.HostResolver;
 import io.grpc.ChannelCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;

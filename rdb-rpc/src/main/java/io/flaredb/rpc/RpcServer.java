@@ -1,5 +1,6 @@
 package io.flaredb.rpc;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.auth.AccessControl;
 import io.flaredb.rpc.auth.AccessInterceptor;
 import io.flaredb.rpc.auth.AuditInterceptor;

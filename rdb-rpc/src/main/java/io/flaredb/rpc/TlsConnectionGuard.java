@@ -1,9 +1,9 @@
 package io.flaredb.rpc;
 
 import com.google.common.base.Throwables;
-import io.flaredb.proto.connect.TlsFailure;
-import io.flaredb.proto.tls.TlsFiles;
-import io.flaredb.proto.tls.TlsMaterial;
+import io.flaredb.net.connect.TlsFailure;
+import io.flaredb.net.tls.TlsFiles;
+import io.flaredb.net.tls.TlsMaterial;
 import io.flaredb.rpc.auth.AuditLog;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.grpc.ServerCredentials;

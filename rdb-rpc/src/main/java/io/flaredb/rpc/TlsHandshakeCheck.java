@@ -3,10 +3,10 @@ package io.flaredb.rpc;
 import static java.util.Objects.requireNonNull;
 
 import com.google.common.base.Throwables;
-import io.flaredb.proto.tls.CertificateRequirements;
-import io.flaredb.proto.tls.TlsFileException;
-import io.flaredb.proto.tls.TlsFiles;
-import io.flaredb.proto.tls.TlsMaterial;
+import io.flaredb.net.tls.CertificateRequirements;
+import io.flaredb.net.tls.TlsFileException;
+import io.flaredb.net.tls.TlsFiles;
+import io.flaredb.net.tls.TlsMaterial;
 import io.grpc.TlsChannelCredentials;
 import io.grpc.TlsServerCredentials;
 import io.grpc.netty.shaded.io.grpc.netty.GrpcSslContexts;

@@ -5,7 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import io.flaredb.proto.tls.TlsFiles;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.testcerts.TestCertificates;
 import io.flaredb.testcerts.TestCertificates.Identity;

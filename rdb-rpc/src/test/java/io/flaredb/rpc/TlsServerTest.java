@@ -3,7 +3,8 @@ package io.flaredb.rpc;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.flaredb.proto.connect.TlsFailure;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.TlsFailure;
 import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.testcerts.TestCertificates;
 import io.flaredb.testcerts.TestCertificates.Identity;

@@ -2,13 +2,13 @@ package io.flaredb.server;
 
 import com.google.common.collect.Comparators;
 import com.google.common.util.concurrent.Uninterruptibles;
-import io.flaredb.proto.connect.TargetHostCheck;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.TargetHostCheck;
 import io.flaredb.proto.kv.FlareKvGrpc;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.rpc.EventLoops;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;

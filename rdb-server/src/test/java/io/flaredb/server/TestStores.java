@@ -2,9 +2,9 @@ package io.flaredb.server;
 
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.EventLoops;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.server.region.RegionPeer;

@@ -9,7 +9,7 @@ import io.flaredb.cli.output.Table;
 import io.flaredb.cli.output.Uint64;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.admin.PdMemberInfo;
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
 import java.time.Duration;
 import java.util.List;
 import java.util.Locale;

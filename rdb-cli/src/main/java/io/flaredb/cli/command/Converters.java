@@ -2,7 +2,7 @@ package io.flaredb.cli.command;
 
 import io.flaredb.cli.output.Encoding;
 import io.flaredb.cli.output.OutputFormat;
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Iterator;

@@ -2,7 +2,7 @@ package io.flaredb.cli.command;
 
 import io.flaredb.cli.output.CommandException;
 import io.flaredb.cli.output.ExitCode;
-import io.flaredb.proto.connect.TlsFailure;
+import io.flaredb.net.connect.TlsFailure;
 import io.flaredb.rpc.address.OneShotCall;
 import io.grpc.Status;
 import java.util.List;

@@ -1,8 +1,8 @@
 package io.flaredb.cli.command;
 
 import io.flaredb.cli.output.CliEnvironment;
-import io.flaredb.proto.connect.PdLocator;
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.PdLocator;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;

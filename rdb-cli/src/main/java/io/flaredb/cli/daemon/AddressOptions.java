@@ -1,7 +1,7 @@
 package io.flaredb.cli.daemon;
 
 import io.flaredb.cli.command.Converters;
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.address.ServerAddress;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;

@@ -5,6 +5,7 @@ import io.flaredb.cli.command.PdOption;
 import io.flaredb.cli.config.RequiredSetting;
 import io.flaredb.cli.output.CliEnvironment;
 import io.flaredb.cli.output.ExitCode;
+import io.flaredb.node.DescriptorBudget;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.server.InitialRegions;
 import io.flaredb.server.StoreOptions;

@@ -1,6 +1,6 @@
 package io.flaredb.cli.dev;
 
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.address.ServerAddress;
 import java.io.IOException;
 import java.io.UncheckedIOException;

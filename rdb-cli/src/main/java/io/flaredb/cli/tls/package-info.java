@@ -1,4 +1,4 @@
-/** The cert command, and the TLS options and certificate checks of the server commands. */
+/** The cert command, and the TLS options of the server commands. */
 @NullMarked
 package io.flaredb.cli.tls;
 

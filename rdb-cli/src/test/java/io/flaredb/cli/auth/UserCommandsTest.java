@@ -6,10 +6,10 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.auth.DeleteUserRequest;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.rpc.address.ServerAddress;

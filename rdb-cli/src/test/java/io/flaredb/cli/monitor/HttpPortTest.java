@@ -7,6 +7,8 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
+import io.flaredb.cli.daemon.HttpOptions;
+import io.flaredb.node.monitor.MonitoringServer;
 import io.flaredb.rpc.ServerEnvironment;
 import java.io.IOException;
 import java.net.ServerSocket;

@@ -5,8 +5,9 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.node.NodeDirectory;
 import io.flaredb.pd.replication.PdNode;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.storage.engine.StorageEngine;
 import io.flaredb.storage.meta.ProcessRole;
 import java.io.IOException;

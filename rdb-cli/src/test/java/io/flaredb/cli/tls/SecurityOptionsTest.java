@@ -1,15 +1,16 @@
 package io.flaredb.cli.tls;
 
-import static java.util.Objects.requireNonNull;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
-import io.flaredb.proto.connect.ConnectFailures;
-import io.flaredb.proto.connect.TlsFailure;
-import io.flaredb.proto.tls.TlsFiles;
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.ConnectFailures;
+import io.flaredb.net.connect.TlsFailure;
+import io.flaredb.net.tls.TlsFiles;
+import io.flaredb.node.tls.CertificateMonitor;
+import io.flaredb.node.tls.NodeCertificateCheck;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.OneShotCall;
@@ -27,7 +28,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.cert.X509Certificate;
 import java.time.Duration;
-import java.time.Instant;
 import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
@@ -220,25 +220,6 @@ class SecurityOptionsTest {
                         .doesNotContain("Pipeline");
             }
         }
-    }
-
-    @Test
-    void warnsBeforeACertificateExpires() {
-        List<X509Certificate> yearly = List.of(certificates.node().certificate());
-        List<X509Certificate> daily =
-                List.of(certificates.client("a", Duration.ofDays(1)).certificate());
-        Instant now = Instant.now();
-
-        assertThat(CertificateMonitor.expiryWarning(yearly, now.plus(Duration.ofDays(330))))
-                .isNull();
-        assertThat(
-                        requireNonNull(
-                                CertificateMonitor.expiryWarning(
-                                        yearly, now.plus(Duration.ofDays(340)))))
-                .startsWith("certificate 'CN=node' expires at ");
-        assertThat(CertificateMonitor.expiryWarning(daily, now)).isNull();
-        assertThat(CertificateMonitor.expiryWarning(daily, now.plus(Duration.ofDays(2))))
-                .contains("expired at");
     }
 
     /** Returns the credentials with which a new node opens connections. */

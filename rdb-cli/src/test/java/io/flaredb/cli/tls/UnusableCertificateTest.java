@@ -7,8 +7,8 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import io.flaredb.cli.CliRun;
 import io.flaredb.cli.InProcessDaemon;
-import io.flaredb.proto.tls.TlsFiles;
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.tls.TlsFiles;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.OneShotCall;
 import io.grpc.Status;

@@ -1,8 +1,8 @@
 package io.flaredb.client.watch;
 
 import io.flaredb.client.InvalidRequestException;
-import io.flaredb.client.cursor.CursorCodec;
-import io.flaredb.client.cursor.CursorState;
+import io.flaredb.client.internal.cursor.CursorCodec;
+import io.flaredb.client.internal.cursor.CursorState;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 

@@ -2,7 +2,7 @@ package io.flaredb.client.scripted;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.VersionedValue;
-import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.proto.kv.CasBatchRequest;
 import io.flaredb.proto.kv.CasBatchResponse;
 import io.flaredb.proto.kv.CasBatchVersions;

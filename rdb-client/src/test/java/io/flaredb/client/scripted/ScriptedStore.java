@@ -3,7 +3,7 @@ package io.flaredb.client.scripted;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.VersionedValue;
-import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.proto.kv.BatchCommandsRequest;
 import io.flaredb.proto.kv.BatchCommandsResponse;
 import io.flaredb.proto.kv.CasBatchRequest;

@@ -12,7 +12,7 @@ import io.flaredb.client.KeyValue;
 import io.flaredb.client.OutcomeUnknownException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.VersionedValue;
-import io.flaredb.client.spi.ClusterInfoMapper;
+import io.flaredb.client.internal.spi.ClusterInfoMapper;
 import io.flaredb.it.process.FlareProcess;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;

@@ -1,6 +1,7 @@
 package io.flaredb.pd.driver;
 
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataCodec;
@@ -12,7 +13,6 @@ import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.RegisterStoreRequest;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.UuidBytes;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.flaredb.storage.RawEntry;

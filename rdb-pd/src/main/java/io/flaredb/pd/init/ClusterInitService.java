@@ -1,5 +1,6 @@
 package io.flaredb.pd.init;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.BootstrapSpec;
 import io.flaredb.pd.metadata.MetadataCodec;
@@ -11,7 +12,6 @@ import io.flaredb.proto.node.InitClusterRequest;
 import io.flaredb.proto.node.InitClusterResponse;
 import io.flaredb.proto.pd.ClusterConfig;
 import io.flaredb.proto.pd.PendingBootstrap;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.address.ServerAddress;

@@ -1,9 +1,9 @@
 package io.flaredb.pd.init;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.node.ClusterInitGrpc;
 import io.flaredb.proto.node.GetNodeInfoRequest;
 import io.flaredb.proto.node.GetNodeInfoResponse;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.OneShotCall;
 import io.grpc.ChannelCredentials;
 import io.grpc.Status;

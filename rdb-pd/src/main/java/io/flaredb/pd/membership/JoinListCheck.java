@@ -1,9 +1,9 @@
 package io.flaredb.pd.membership;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.OneShotCall;
 import io.grpc.ChannelCredentials;
 import java.time.Duration;

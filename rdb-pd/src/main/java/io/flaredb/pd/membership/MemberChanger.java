@@ -1,5 +1,6 @@
 package io.flaredb.pd.membership;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.VersionUpgrade;
 import io.flaredb.pd.metadata.MemberList;
@@ -21,7 +22,6 @@ import io.flaredb.raft.NotLeaderException;
 import io.flaredb.raft.RaftFailure;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.Status;

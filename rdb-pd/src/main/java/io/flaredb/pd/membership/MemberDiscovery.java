@@ -1,10 +1,10 @@
 package io.flaredb.pd.membership;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.ProbeMemberResponse;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.LogRateLimiter;
 import java.util.HashMap;
 import java.util.LinkedHashSet;

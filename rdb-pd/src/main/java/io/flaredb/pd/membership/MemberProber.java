@@ -1,11 +1,11 @@
 package io.flaredb.pd.membership;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMembershipGrpc;
 import io.flaredb.proto.pd.ProbeMemberRequest;
 import io.flaredb.proto.pd.ProbeMemberResponse;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.OneShotCall;
 import io.grpc.Status;
 import java.time.Duration;

@@ -1,5 +1,6 @@
 package io.flaredb.pd.membership;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.replication.LeaderTerm;
 import io.flaredb.pd.replication.PdNode;
@@ -9,7 +10,6 @@ import io.flaredb.proto.pd.ListMembersResponse;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.ProbeMemberRequest;
 import io.flaredb.proto.pd.ProbeMemberResponse;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.LogRateLimiter;
 import io.grpc.Status;
 import java.time.Duration;

@@ -1,7 +1,7 @@
 package io.flaredb.pd.metadata;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.pd.PdMember;
-import io.flaredb.rpc.HostAndPort;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;

@@ -1,10 +1,10 @@
 package io.flaredb.pd.metadata;
 
 import com.google.common.primitives.UnsignedLongs;
+import io.flaredb.net.connect.PdGeneration;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.tso.HighWaterMarkStore;
 import io.flaredb.proto.auth.AccessPolicy;
-import io.flaredb.proto.connect.PdGeneration;
 import io.flaredb.proto.pd.PdCheckpoint;
 import io.flaredb.storage.RawEntry;
 import java.util.List;

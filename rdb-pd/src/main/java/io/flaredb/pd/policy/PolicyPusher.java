@@ -1,5 +1,6 @@
 package io.flaredb.pd.policy;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MetadataStore;
 import io.flaredb.pd.metadata.StoreRecord;
@@ -7,7 +8,6 @@ import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.PolicyDistributionGrpc;
 import io.flaredb.proto.auth.PushPolicyRequest;
 import io.flaredb.proto.auth.PushPolicyResponse;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.OneShotCall;
 import io.grpc.ChannelCredentials;
 import java.time.Duration;

@@ -1,15 +1,15 @@
 package io.flaredb.pd.rebuild;
 
 import com.google.common.util.concurrent.Uninterruptibles;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.PdGeneration;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.replication.LeaderTerm;
 import io.flaredb.pd.replication.PdNode;
-import io.flaredb.proto.connect.PdGeneration;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.proto.recovery.GetGenerationRequest;
 import io.flaredb.proto.recovery.GetGenerationResponse;
 import io.flaredb.proto.recovery.StoreCheckpointGrpc;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.OneShotCall;
 import java.time.Duration;
 import java.util.ArrayList;

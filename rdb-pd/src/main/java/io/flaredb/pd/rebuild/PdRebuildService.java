@@ -1,9 +1,10 @@
 package io.flaredb.pd.rebuild;
 
 import com.google.common.collect.Iterables;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.PdGeneration;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.tso.TimestampLayout;
-import io.flaredb.proto.connect.PdGeneration;
 import io.flaredb.proto.meta.Store;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.RegisterStoreRequest;
@@ -15,7 +16,6 @@ import io.flaredb.proto.recovery.RebuildPdRequest;
 import io.flaredb.proto.recovery.RebuildPdResponse;
 import io.flaredb.proto.recovery.StoreCheckpointGrpc;
 import io.flaredb.proto.recovery.StoreReport;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.address.OneShotCall;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.MethodDescriptor;

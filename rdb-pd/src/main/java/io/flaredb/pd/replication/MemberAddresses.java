@@ -1,11 +1,11 @@
 package io.flaredb.pd.replication;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.raft.StoreAddresses;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.storage.DataCorruptionException;
 import io.flaredb.storage.RegionId;
 import io.flaredb.storage.engine.StorageEngine;

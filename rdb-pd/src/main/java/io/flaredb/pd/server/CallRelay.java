@@ -1,7 +1,7 @@
 package io.flaredb.pd.server;
 
 import com.google.protobuf.MessageLite;
-import io.flaredb.proto.connect.PdRedirect;
+import io.flaredb.net.connect.PdRedirect;
 import io.grpc.ClientCall;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor.MethodType;

@@ -2,10 +2,10 @@ package io.flaredb.pd.server;
 
 import com.google.common.collect.HashMultiset;
 import com.google.common.collect.Multiset;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.PdRedirect;
 import io.flaredb.proto.auth.AuthGrpc;
-import io.flaredb.proto.connect.PdRedirect;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.rpc.auth.OnBehalfOf;

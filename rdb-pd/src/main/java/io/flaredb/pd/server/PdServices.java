@@ -1,11 +1,11 @@
 package io.flaredb.pd.server;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.membership.MembershipManager;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.StoreLifecycle;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.tunnel.TunnelService;
 import io.flaredb.rpc.version.ClusterVersion;

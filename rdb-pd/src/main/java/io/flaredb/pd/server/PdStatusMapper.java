@@ -1,8 +1,8 @@
 package io.flaredb.pd.server;
 
+import io.flaredb.net.connect.PdRedirect;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
-import io.flaredb.proto.connect.PdRedirect;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.util.concurrent.CompletionException;

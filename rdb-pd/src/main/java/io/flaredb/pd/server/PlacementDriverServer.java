@@ -1,5 +1,6 @@
 package io.flaredb.pd.server;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.membership.JoinListCheck;
@@ -10,7 +11,6 @@ import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.rpc.EventLoops;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.address.AddressVerifier;

@@ -1,10 +1,10 @@
 package io.flaredb.pd.unsafe;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.proto.region.FlareStoreGrpc;
 import io.flaredb.proto.region.GetReplicaStatesRequest;
 import io.flaredb.proto.region.ReplicaState;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
 import io.grpc.ChannelCredentials;
 import io.grpc.ManagedChannel;

@@ -2,13 +2,13 @@ package io.flaredb.pd.membership;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.PdRedirect;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.server.PdServices;
-import io.flaredb.proto.connect.PdRedirect;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.rpc.EventLoops;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.ServerAddress;

@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.metadata.ClusterState;
 import io.flaredb.pd.metadata.MemberList;
@@ -29,7 +30,6 @@ import io.flaredb.proto.pd.StoreLifecycle;
 import io.flaredb.proto.pd.TransferPdLeaderRequest;
 import io.flaredb.proto.tunnel.OpenTunnelRequest;
 import io.flaredb.proto.tunnel.TunnelGrpc;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
 import io.flaredb.rpc.version.ClusterVersion;

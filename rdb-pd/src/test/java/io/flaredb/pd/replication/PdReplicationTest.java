@@ -7,6 +7,7 @@ import static io.flaredb.pd.testing.ThreeMembers.others;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.net.connect.PdRedirect;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.PlacementDriverException;
 import io.flaredb.pd.driver.PlacementDriver;
@@ -16,7 +17,6 @@ import io.flaredb.pd.metadata.StoreRecord;
 import io.flaredb.pd.testing.ThreeMembers;
 import io.flaredb.pd.tso.TimestampLayout;
 import io.flaredb.pd.tso.TimestampsUnavailableException;
-import io.flaredb.proto.connect.PdRedirect;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.GetTsoRequest;

@@ -1,6 +1,6 @@
 package io.flaredb.pd.server;
 
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.TimeSource;
 import java.io.IOException;

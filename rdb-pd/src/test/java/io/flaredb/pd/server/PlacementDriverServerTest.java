@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.testing.SingleMember;
 import io.flaredb.proto.pd.AllocatePeerIdRequest;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
@@ -21,7 +22,6 @@ import io.flaredb.proto.pd.PlacementDriverGrpc.PlacementDriverBlockingStub;
 import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.proto.pd.StoreState;
 import io.flaredb.rpc.CannotListenException;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;

@@ -2,8 +2,8 @@ package io.flaredb.pd.server;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.net.connect.PdRedirect;
 import io.flaredb.pd.PlacementDriverException;
-import io.flaredb.proto.connect.PdRedirect;
 import io.flaredb.proto.pd.GetTsoRequest;
 import io.flaredb.proto.pd.GetTsoResponse;
 import io.grpc.Status;

@@ -1,6 +1,6 @@
 package io.flaredb.pd.testing;
 
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
 import java.io.ByteArrayOutputStream;
 import java.io.Closeable;
 import java.io.IOException;

@@ -3,16 +3,16 @@ package io.flaredb.pd.testing;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.PdRedirect;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.metadata.MemberList;
 import io.flaredb.pd.metadata.MetadataCodec;
 import io.flaredb.pd.metadata.MetadataStore.Change;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.pd.server.PlacementDriverServer;
-import io.flaredb.proto.connect.PdRedirect;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.raft.group.RaftGroup;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.TimeSource;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;

@@ -1,5 +1,6 @@
 package io.flaredb.raft.group;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.ClosedException;
 import io.flaredb.raft.GroupBusyException;
 import io.flaredb.raft.HostRole;
@@ -22,7 +23,6 @@ import io.flaredb.raft.transport.LeaseVoteGuard;
 import io.flaredb.raft.transport.RaftService;
 import io.flaredb.raft.transport.RaftServiceName;
 import io.flaredb.raft.transport.TransportOptions;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.monitor.MetricGroup;
 import io.flaredb.rpc.monitor.ServerCondition;

@@ -1,10 +1,10 @@
 package io.flaredb.raft.transport;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.raft.RaftGrpc;
 import io.flaredb.raft.HostRole;
 import io.flaredb.raft.StoreAddresses;
 import io.flaredb.rpc.BoundedResponseInterceptor;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.poll.BusyPollSelectStrategy;

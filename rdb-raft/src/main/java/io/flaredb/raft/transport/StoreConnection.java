@@ -1,9 +1,9 @@
 package io.flaredb.raft.transport;
 
 import com.google.protobuf.Message;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.raft.FrameType;
 import io.flaredb.proto.raft.RaftGrpc;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.shaded.jraft.error.RemotingException;
 import io.flaredb.shaded.jraft.rpc.InvokeCallback;
 import io.grpc.CallOptions;

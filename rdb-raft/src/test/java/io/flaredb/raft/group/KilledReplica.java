@@ -1,11 +1,11 @@
 package io.flaredb.raft.group;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.testing.PutStateMachine;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
-import io.flaredb.rpc.HostAndPort;
 import java.nio.file.Path;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;

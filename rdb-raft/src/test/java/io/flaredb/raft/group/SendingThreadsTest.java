@@ -2,9 +2,9 @@ package io.flaredb.raft.group;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.testing.TestCluster;
 import io.flaredb.raft.testing.TestStore;
-import io.flaredb.rpc.HostAndPort;
 import java.nio.file.Path;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentHashMap;

@@ -2,13 +2,13 @@ package io.flaredb.raft.group;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.raft.Frame;
 import io.flaredb.proto.raft.FrameType;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.jraft.PeerIdCodec;
 import io.flaredb.raft.testing.RaftFrames;
 import io.flaredb.raft.testing.TestCluster;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteRequest;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.RequestVoteResponse;
 import java.nio.file.Path;

@@ -1,11 +1,11 @@
 package io.flaredb.raft.testing;
 
 import com.google.protobuf.Message;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.raft.Frame;
 import io.flaredb.proto.raft.FrameType;
 import io.flaredb.proto.raft.Frames;
 import io.flaredb.proto.raft.RaftGrpc;
-import io.flaredb.rpc.HostAndPort;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftFailure;
@@ -13,7 +14,6 @@ import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.RaftTiming;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.jraft.PeerIdCodec;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.shaded.jraft.Node;
 import io.flaredb.shaded.jraft.NodeManager;
 import io.flaredb.storage.RawEntry;

@@ -3,9 +3,9 @@ package io.flaredb.raft.transport;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.raft.FrameType;
 import io.flaredb.raft.HostRole;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.shaded.jraft.rpc.InvokeCallback;
 import io.flaredb.shaded.jraft.rpc.RpcRequests.AppendEntriesRequest;

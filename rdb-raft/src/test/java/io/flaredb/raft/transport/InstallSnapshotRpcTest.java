@@ -3,11 +3,11 @@ package io.flaredb.raft.transport;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.raft.FrameType;
 import io.flaredb.raft.HostRole;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.jraft.SnapshotLocation;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.shaded.jraft.entity.RaftOutter.SnapshotMeta;
 import io.flaredb.shaded.jraft.error.RaftError;

@@ -6,12 +6,12 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.raft.FetchRegionRequest;
 import io.flaredb.proto.raft.FetchRegionResponse;
 import io.flaredb.proto.raft.RaftGrpc;
 import io.flaredb.proto.raft.RegionChunk;
 import io.flaredb.raft.HostRole;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.shaded.jraft.entity.EnumOutter.EntryType;
 import io.flaredb.shaded.jraft.entity.RaftOutter.EntryMeta;

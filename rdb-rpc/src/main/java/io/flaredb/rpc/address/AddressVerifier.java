@@ -1,11 +1,11 @@
 package io.flaredb.rpc.address;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.node.AddressProbeGrpc;
 import io.flaredb.proto.node.CheckAddressRequest;
 import io.flaredb.proto.node.CheckAddressResponse;
 import io.flaredb.proto.node.IdentifyRequest;
 import io.flaredb.proto.node.IdentifyResponse;
-import io.flaredb.rpc.HostAndPort;
 import io.grpc.BindableService;
 import io.grpc.ChannelCredentials;
 import io.grpc.Status;

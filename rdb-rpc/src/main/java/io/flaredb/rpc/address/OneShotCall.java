@@ -1,7 +1,7 @@
 package io.flaredb.rpc.address;
 
-import io.flaredb.proto.connect.ConnectFailures;
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.ConnectFailures;
 import io.flaredb.rpc.RpcChannel;
 import io.grpc.CallOptions;
 import io.grpc.ChannelCredentials;

@@ -1,6 +1,6 @@
 package io.flaredb.rpc.address;
 
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
 
 /**
  * The address on which a server listens, and the address at which clients and other servers reach

@@ -1,6 +1,6 @@
 package io.flaredb.rpc.auth;
 
-import io.flaredb.proto.connect.UserBinding;
+import io.flaredb.net.connect.UserBinding;
 import io.flaredb.rpc.auth.CallerIdentity.Kind;
 import io.grpc.Attributes;
 import io.grpc.Context;

@@ -1,7 +1,7 @@
 package io.flaredb.rpc.http;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.CannotListenException;
-import io.flaredb.rpc.HostAndPort;
 import io.grpc.netty.shaded.io.netty.bootstrap.ServerBootstrap;
 import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import io.grpc.netty.shaded.io.netty.channel.Channel;

@@ -1,10 +1,10 @@
 package io.flaredb.rpc.peer;
 
-import io.flaredb.proto.connect.TlsFailure;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.TlsFailure;
 import io.flaredb.proto.node.PeerProbeGrpc;
 import io.flaredb.proto.node.PingRequest;
 import io.flaredb.proto.node.PingResponse;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.monitor.ClusterClock;
 import io.grpc.ChannelCredentials;

@@ -1,9 +1,9 @@
 package io.flaredb.rpc.peer;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.node.PeerProbeGrpc;
 import io.flaredb.proto.node.PingRequest;
 import io.flaredb.proto.node.PingResponse;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;
 import io.flaredb.rpc.monitor.ClusterClock;

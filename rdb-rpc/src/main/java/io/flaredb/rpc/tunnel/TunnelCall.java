@@ -1,7 +1,7 @@
 package io.flaredb.rpc.tunnel;
 
 import com.google.protobuf.ByteString;
-import io.flaredb.proto.connect.ConnectFailures;
+import io.flaredb.net.connect.ConnectFailures;
 import io.flaredb.proto.tunnel.OpenTunnelRequest;
 import io.flaredb.proto.tunnel.OpenTunnelResponse;
 import io.flaredb.rpc.RpcServer;

@@ -1,9 +1,9 @@
 package io.flaredb.rpc.tunnel;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.tunnel.CheckRouteRequest;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
 import io.flaredb.proto.tunnel.TunnelGrpc;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.ServerAddress;
 import io.grpc.ServerServiceDefinition;

@@ -3,11 +3,11 @@ package io.flaredb.rpc.address;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.node.AddressProbeGrpc;
 import io.flaredb.proto.node.CheckAddressRequest;
 import io.flaredb.proto.node.CheckAddressResponse;
 import io.flaredb.proto.node.IdentifyRequest;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.grpc.BindableService;
 import io.grpc.ChannelCredentials;

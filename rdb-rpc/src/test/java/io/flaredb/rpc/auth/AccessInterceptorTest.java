@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.CreateTokenRequest;
@@ -20,7 +21,6 @@ import io.flaredb.proto.tunnel.OpenTunnelRequest;
 import io.flaredb.proto.tunnel.TunnelGrpc;
 import io.flaredb.rpc.ConnectionLimits;
 import io.flaredb.rpc.EventLoops;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.ServerEnvironment;

@@ -2,7 +2,7 @@ package io.flaredb.rpc.http;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Socket;

@@ -1,6 +1,6 @@
 package io.flaredb.server.admission;
 
-import io.flaredb.client.transport.CongestionWindow;
+import io.flaredb.client.internal.transport.CongestionWindow;
 import org.jspecify.annotations.Nullable;
 
 /**

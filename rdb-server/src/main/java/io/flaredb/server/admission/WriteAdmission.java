@@ -1,6 +1,6 @@
 package io.flaredb.server.admission;
 
-import io.flaredb.client.transport.CongestionWindow;
+import io.flaredb.client.internal.transport.CongestionWindow;
 import io.flaredb.kv.apply.ApplyResult;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommandCodec;

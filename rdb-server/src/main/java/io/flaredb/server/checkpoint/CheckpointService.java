@@ -1,6 +1,6 @@
 package io.flaredb.server.checkpoint;
 
-import io.flaredb.proto.connect.PdGeneration;
+import io.flaredb.net.connect.PdGeneration;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.Store;
 import io.flaredb.proto.pd.RegisterStoreRequest;

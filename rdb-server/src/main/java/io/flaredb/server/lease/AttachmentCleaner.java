@@ -3,7 +3,7 @@ package io.flaredb.server.lease;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.kv.command.RaftCommand.ExpireAttached.Attachment;
 import io.flaredb.proto.kv.LeaseStatus;

@@ -2,7 +2,7 @@ package io.flaredb.server.lease;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.concurrent.Futures;
+import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.kv.apply.ExpiryObserver;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;

@@ -1,5 +1,6 @@
 package io.flaredb.server.placement;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.region.CreateReplicaRequest;
@@ -10,7 +11,6 @@ import io.flaredb.proto.region.FlareStoreGrpc;
 import io.flaredb.proto.region.GetLostStoresRequest;
 import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcChannel;
 import io.flaredb.server.region.ChangeRejectedException;
 import io.flaredb.server.region.MembershipVerifier;

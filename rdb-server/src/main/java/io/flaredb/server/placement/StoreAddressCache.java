@@ -1,8 +1,8 @@
 package io.flaredb.server.placement;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.raft.StoreAddresses;
-import io.flaredb.rpc.HostAndPort;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;

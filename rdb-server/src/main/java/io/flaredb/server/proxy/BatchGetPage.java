@@ -5,7 +5,7 @@ import static com.google.protobuf.CodedOutputStream.computeMessageSize;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;

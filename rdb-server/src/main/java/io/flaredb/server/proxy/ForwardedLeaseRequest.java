@@ -1,15 +1,15 @@
 package io.flaredb.server.proxy;
 
-import static io.flaredb.client.spi.KvMessageMapper.toBytes;
-import static io.flaredb.client.spi.KvMessageMapper.toProto;
+import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
+import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import com.google.common.hash.Hashing;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.ExpiryLimits;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.operation.LeaseRequests;
-import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.internal.operation.LeaseRequests;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.proto.kv.LeaseGetRequest;
 import io.flaredb.proto.kv.LeaseGetResponse;
 import io.flaredb.proto.kv.LeaseGrantRequest;

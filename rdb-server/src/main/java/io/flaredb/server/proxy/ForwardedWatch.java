@@ -1,7 +1,7 @@
 package io.flaredb.server.proxy;
 
-import static io.flaredb.client.spi.KvMessageMapper.toBytes;
-import static io.flaredb.client.spi.KvMessageMapper.toProto;
+import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
+import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
@@ -10,15 +10,15 @@ import io.flaredb.bytes.SizeLimits;
 import io.flaredb.client.FlareDbException;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
-import io.flaredb.client.concurrent.Timer;
-import io.flaredb.client.retry.Deadline;
-import io.flaredb.client.spi.WatchTransport;
+import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.WatchTransport;
+import io.flaredb.client.internal.watcher.RangeWatcher;
+import io.flaredb.client.internal.watcher.WatchConsumer;
+import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
 import io.flaredb.client.watch.WatchOptions;
-import io.flaredb.client.watcher.RangeWatcher;
-import io.flaredb.client.watcher.WatchConsumer;
-import io.flaredb.client.watcher.WatchManager;
 import io.flaredb.proto.kv.WatchEventType;
 import io.flaredb.proto.kv.WatchNotification;
 import io.flaredb.proto.kv.WatchRequest;

@@ -2,10 +2,10 @@ package io.flaredb.server.proxy;
 
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.retry.Deadline;
-import io.flaredb.client.spi.KvSender;
-import io.flaredb.client.spi.KvWrite;
-import io.flaredb.client.spi.RegionRef;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.rpc.auth.CallerIdentity;

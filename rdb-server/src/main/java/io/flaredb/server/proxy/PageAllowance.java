@@ -1,6 +1,6 @@
 package io.flaredb.server.proxy;
 
-import io.flaredb.client.retry.Deadline;
+import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.server.admission.RequestMemoryBudget;
 
 /**

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import io.flaredb.bytes.Bytes;
-import io.flaredb.client.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.kv.RequestId;
 

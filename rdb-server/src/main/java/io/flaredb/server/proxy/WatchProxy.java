@@ -1,12 +1,12 @@
 package io.flaredb.server.proxy;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.concurrent.Timer;
+import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.WatchTransport;
+import io.flaredb.client.internal.watcher.WatchManager;
 import io.flaredb.client.metrics.ClientMetrics;
-import io.flaredb.client.retry.Deadline;
-import io.flaredb.client.spi.Backend;
-import io.flaredb.client.spi.WatchTransport;
-import io.flaredb.client.watcher.WatchManager;
 import io.flaredb.proto.kv.WatchRequest;
 import io.flaredb.proto.kv.WatchResponse;
 import io.flaredb.rpc.auth.CallerIdentity;

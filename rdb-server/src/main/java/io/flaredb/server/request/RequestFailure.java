@@ -1,6 +1,6 @@
 package io.flaredb.server.request;
 
-import io.flaredb.client.session.SessionExpiredException;
+import io.flaredb.client.internal.session.SessionExpiredException;
 import io.flaredb.proto.kv.RegionError;
 import io.flaredb.proto.kv.SessionExpired;
 import io.flaredb.raft.RaftOutcomeUnknownException;

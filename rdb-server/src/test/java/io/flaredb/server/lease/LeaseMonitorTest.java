@@ -1,17 +1,17 @@
 package io.flaredb.server.lease;
 
-import static io.flaredb.client.spi.KvMessageMapper.toBytes;
-import static io.flaredb.client.spi.KvMessageMapper.toProto;
+import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
+import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.retry.Deadline;
-import io.flaredb.client.spi.KvSender;
-import io.flaredb.client.spi.KvWrite;
-import io.flaredb.client.spi.RegionRef;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.kv.command.Command;
 import io.flaredb.kv.command.RaftCommand;
 import io.flaredb.proto.kv.CasPutRequest;

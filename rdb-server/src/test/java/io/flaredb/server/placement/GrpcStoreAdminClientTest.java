@@ -3,13 +3,13 @@ package io.flaredb.server.placement;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.Store;
 import io.flaredb.proto.pd.StoreStatus;
 import io.flaredb.proto.region.FlareRegionGrpc.FlareRegionImplBase;
 import io.flaredb.proto.region.GetMembershipRequest;
 import io.flaredb.proto.region.GetMembershipResponse;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.server.region.ChangeRejectedException;
 import io.grpc.InsecureChannelCredentials;

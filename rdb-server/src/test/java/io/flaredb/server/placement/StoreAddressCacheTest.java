@@ -2,9 +2,9 @@ package io.flaredb.server.placement;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.meta.Store;
 import io.flaredb.proto.pd.StoreStatus;
-import io.flaredb.rpc.HostAndPort;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 

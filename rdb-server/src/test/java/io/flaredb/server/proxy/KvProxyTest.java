@@ -3,10 +3,10 @@ package io.flaredb.server.proxy;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawPutRequest;
 import io.flaredb.proto.kv.RawPutResponse;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.auth.CallerIdentity;
 import io.flaredb.server.request.RequestContext;
 import io.flaredb.server.request.RequestFailure;

@@ -2,10 +2,10 @@ package io.flaredb.server.rpc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.rpc.EventLoops;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.server.FakePdClient;
 import io.flaredb.server.StoreNode;

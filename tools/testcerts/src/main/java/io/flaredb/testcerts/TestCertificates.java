@@ -3,7 +3,7 @@ package io.flaredb.testcerts;
 import io.flaredb.cert.CertificateAuthority;
 import io.flaredb.cert.CertificateAuthority.Validity;
 import io.flaredb.cert.CertifiedKey;
-import io.flaredb.proto.tls.TlsFiles;
+import io.flaredb.net.tls.TlsFiles;
 import io.grpc.ChannelCredentials;
 import io.grpc.ServerCredentials;
 import java.io.IOException;

@@ -3,7 +3,7 @@ package io.flaredb.it.torture.nemesis;
 import io.flaredb.it.fault.VirtualNetwork;
 import io.flaredb.it.torture.cluster.Machine;
 import io.flaredb.it.torture.cluster.TortureCluster;
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;

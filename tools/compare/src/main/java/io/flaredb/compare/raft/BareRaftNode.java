@@ -2,13 +2,13 @@ package io.flaredb.compare.raft;
 
 import io.flaredb.compare.load.LoadArguments;
 import io.flaredb.compare.load.LoadClient;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.raft.GroupState;
 import io.flaredb.raft.RaftConfiguration;
 import io.flaredb.raft.RaftOptions;
 import io.flaredb.raft.RaftPeer;
 import io.flaredb.raft.group.RaftGroup;
 import io.flaredb.raft.group.RaftHost;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.poll.BusyPoll;
 import io.flaredb.storage.RegionId;

@@ -2,10 +2,10 @@ package io.flaredb.fuzz.rpc;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.node.AddressProbeGrpc;
 import io.flaredb.proto.node.CheckAddressRequest;
 import io.flaredb.proto.node.IdentifyRequest;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.grpc.InsecureChannelCredentials;

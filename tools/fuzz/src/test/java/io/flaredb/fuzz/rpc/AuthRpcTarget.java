@@ -2,10 +2,10 @@ package io.flaredb.fuzz.rpc;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.auth.AuthGrpc;
 import io.flaredb.proto.auth.GetPolicyRequest;
-import io.flaredb.rpc.HostAndPort;
 import io.grpc.MethodDescriptor;
 import java.nio.file.Path;
 import java.util.List;

@@ -1,13 +1,13 @@
 package io.flaredb.fuzz.rpc;
 
 import com.google.protobuf.Message;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.PdOptions;
 import io.flaredb.pd.init.ClusterInitService;
 import io.flaredb.pd.replication.PdNode;
 import io.flaredb.proto.node.ClusterInitGrpc;
 import io.flaredb.proto.node.GetNodeInfoRequest;
 import io.flaredb.proto.node.InitClusterRequest;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.AddressVerifier;
 import io.flaredb.rpc.address.ServerAddress;

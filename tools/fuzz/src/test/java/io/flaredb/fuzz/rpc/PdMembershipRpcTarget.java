@@ -1,11 +1,11 @@
 package io.flaredb.fuzz.rpc;
 
 import com.google.protobuf.Message;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.pd.GetTsoRequest;
 import io.flaredb.proto.pd.PdMembershipGrpc;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
-import io.flaredb.rpc.HostAndPort;
 import io.grpc.MethodDescriptor;
 import java.nio.file.Path;
 import java.util.List;

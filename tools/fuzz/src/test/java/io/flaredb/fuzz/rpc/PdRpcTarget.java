@@ -2,6 +2,7 @@ package io.flaredb.fuzz.rpc;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.pd.server.PlacementDriverServer;
 import io.flaredb.proto.pd.BootstrapRequest;
 import io.flaredb.proto.pd.GetTsoRequest;
@@ -9,7 +10,6 @@ import io.flaredb.proto.pd.ListStoresRequest;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RegisterStoreRequest;
 import io.flaredb.proto.pd.ScanRegionsRequest;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.version.ClusterVersion;
 import io.grpc.MethodDescriptor;
 import java.nio.file.Path;

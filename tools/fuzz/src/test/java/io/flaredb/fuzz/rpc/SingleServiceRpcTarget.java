@@ -1,6 +1,6 @@
 package io.flaredb.fuzz.rpc;
 
-import io.flaredb.rpc.HostAndPort;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.grpc.InsecureServerCredentials;
 import io.grpc.ServiceDescriptor;

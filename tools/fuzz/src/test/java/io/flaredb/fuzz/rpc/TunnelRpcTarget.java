@@ -2,9 +2,9 @@ package io.flaredb.fuzz.rpc;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.tunnel.CheckRouteRequest;
 import io.flaredb.proto.tunnel.TunnelGrpc;
-import io.flaredb.rpc.HostAndPort;
 import io.flaredb.rpc.RpcServer;
 import io.flaredb.rpc.address.ServerAddress;
 import io.flaredb.rpc.tunnel.TunnelService;

@@ -1,0 +1,102 @@
+package io.flaredb.cli.daemon;
+
+import io.flaredb.cli.command.Converters;
+import io.flaredb.cli.output.CommandException;
+import io.flaredb.cli.output.ExitCode;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.node.monitor.MonitoringServer;
+import io.flaredb.rpc.CannotListenException;
+import io.flaredb.rpc.ServerEnvironment;
+import javax.net.ssl.SSLContext;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.ITypeConverter;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.Spec;
+
+/** The {@code --http-addr} option of every server command. */
+public final class HttpOptions {
+    /** The value that disables the HTTP port and the collection of metrics. */
+    public static final String OFF = "off";
+
+    private static final HostAndPort DEFAULT = new HostAndPort("127.0.0.1", 20_180);
+    private static final int DEFAULT_PORT_ATTEMPTS = 100;
+    private static final int MAX_PORT = 65_535;
+    private static final String OFFSET_OPTION = "--default-http-port-offset";
+
+    @Spec(Spec.Target.MIXEE)
+    private CommandSpec mixee;
+
+    @Option(
+            names = "--http-addr",
+            paramLabel = "HOST:PORT",
+            order = 97,
+            converter = AddressOrOff.class,
+            description =
+                    "Listen address for /metrics, /livez and /readyz; port 0 selects a free port. 'off' disables the port and the metrics. Default: 127.0.0.1:20180, or the next free port.")
+    private @Nullable String given;
+
+    @Option(
+            names = OFFSET_OPTION,
+            hidden = true,
+            description = "Added to the default HTTP port. Used by flaredb dev.")
+    private int defaultPortOffset;
+
+    /** Returns the address to listen on, or null if the port is disabled. */
+    public @Nullable HostAndPort address() {
+        if (given == null) {
+            return DEFAULT.withPort(DEFAULT.port() + defaultPortOffset);
+        }
+        return given.equals(OFF) ? null : HostAndPort.parse(given);
+    }
+
+    /**
+     * Starts the HTTP server, or returns null if the port is disabled.
+     *
+     * @throws CommandException if the address cannot be bound
+     */
+    public @Nullable MonitoringServer start(
+            ServerEnvironment environment, @Nullable SSLContext tls) {
+        HostAndPort address = address();
+        try {
+            return address == null
+                    ? null
+                    : new MonitoringServer(
+                            address, given == null ? DEFAULT_PORT_ATTEMPTS : 1, environment, tls);
+        } catch (CannotListenException e) {
+            throw new CommandException(
+                    ExitCode.FAILED, e.getMessage() + "; choose another --http-addr");
+        }
+    }
+
+    /**
+     * Returns the argument for one of several child processes, which use consecutive ports.
+     *
+     * @param index starts at 0
+     * @throws ParameterException if the port would exceed the highest port
+     */
+    public String argument(int index) {
+        HostAndPort first = address();
+        if (given == null) {
+            return OFFSET_OPTION + "=" + index;
+        }
+        if (first == null || first.port() == 0) {
+            return "--http-addr=" + given;
+        }
+        if (first.port() + index > MAX_PORT) {
+            throw new ParameterException(
+                    mixee.commandLine(),
+                    "--http-addr %s leaves no port for node %d; the highest port is %d"
+                            .formatted(first, index + 1, MAX_PORT));
+        }
+        return "--http-addr=" + first.withPort(first.port() + index);
+    }
+
+    static final class AddressOrOff implements ITypeConverter<String> {
+        @Override
+        public String convert(String text) {
+            return text.equals(OFF) ? OFF : new Converters.Address().convert(text).toString();
+        }
+    }
+}

@@ -1,9 +1,0 @@
-/**
- * Future and timer utilities that do not depend on the rest of the client. Internal API.
- *
- * <p>All classes are thread-safe. Timer actions run on the timer thread and must not block.
- */
-@NullMarked
-package io.flaredb.client.concurrent;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,5 +1,0 @@
-/** The content and the text format of watch cursors. Internal API. All types are immutable. */
-@NullMarked
-package io.flaredb.client.cursor;
-
-import org.jspecify.annotations.NullMarked;

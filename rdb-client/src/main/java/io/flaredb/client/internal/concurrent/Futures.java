@@ -1,0 +1,108 @@
+package io.flaredb.client.internal.concurrent;
+
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** Helpers for starting, completing and waiting for {@link CompletableFuture}s. */
+public final class Futures {
+    private static final String COMMON_PARALLELISM =
+            "java.util.concurrent.ForkJoinPool.common.parallelism";
+
+    private Futures() {}
+
+    /** Starts an asynchronous task and converts anything that it throws into a failed future. */
+    public static <T extends @Nullable Object> CompletableFuture<T> started(
+            Supplier<CompletableFuture<T>> task) {
+        try {
+            return task.get();
+        } catch (RuntimeException | Error e) { // otherwise the caller would wait forever
+            return CompletableFuture.failedFuture(e);
+        }
+    }
+
+    /** Returns whether a future has already completed normally. */
+    public static boolean hasSucceeded(CompletableFuture<?> future) {
+        return future.isDone() && !future.isCompletedExceptionally();
+    }
+
+    /** Returns the cause of a future that has already failed. */
+    public static Throwable failureOf(CompletableFuture<?> failed) {
+        return failed.handle(
+                        (result, error) -> error == null ? new AssertionError() : unwrap(error))
+                .join();
+    }
+
+    /** Removes the {@link CompletionException} that a dependent stage wraps around a failure. */
+    public static Throwable unwrap(Throwable error) {
+        Throwable cause = error.getCause();
+        return error instanceof CompletionException && cause != null ? cause : error;
+    }
+
+    /**
+     * Waits like {@link CompletableFuture#get()}, but also works in a {@link ForkJoinPool} that has
+     * reached its thread limit. There {@code get()} throws because it cannot add a spare thread.
+     */
+    public static <T extends @Nullable Object> T await(CompletableFuture<T> future)
+            throws ExecutionException, InterruptedException {
+        try {
+            return future.get();
+        } catch (RejectedExecutionException e) {
+            CountDownLatch done = new CountDownLatch(1);
+            future.whenComplete((result, error) -> done.countDown());
+            done.await();
+            return future.get();
+        }
+    }
+
+    /**
+     * Runs a task that completes a future, even if the executor rejects it.
+     *
+     * <p>The fallback is the common pool. The calling thread is the last resort: it may be a
+     * network thread, and a dependent stage that blocks there can deadlock.
+     */
+    public static void dispatch(Executor executor, Runnable completion) {
+        try {
+            executor.execute(completion);
+        } catch (RuntimeException | Error rejected) {
+            try {
+                commonPool().execute(completion);
+            } catch (RuntimeException | Error noThread) {
+                completion.run();
+            }
+        }
+    }
+
+    /** Returns a future that completes like the given one, but on an executor. */
+    public static <T extends @Nullable Object> CompletableFuture<T> completeOn(
+            Executor executor, CompletableFuture<T> future) {
+        CompletableFuture<T> result = new CompletableFuture<>();
+        future.whenComplete((value, error) ->
+                dispatch(
+                        executor,
+                        () -> {
+                            if (error == null) {
+                                result.complete(value);
+                            } else {
+                                result.completeExceptionally(unwrap(error));
+                            }
+                        }));
+        return result;
+    }
+
+    /**
+     * Returns the common pool, or a thread-per-task executor if its parallelism is set to 0. Before
+     * Java 25, such a pool accepts tasks but never runs them.
+     */
+    public static Executor commonPool() {
+        return "0".equals(System.getProperty(COMMON_PARALLELISM)) // getParallelism() reports 1
+                ? new CompletableFuture<Void>().defaultExecutor()
+                : ForkJoinPool.commonPool();
+    }
+}

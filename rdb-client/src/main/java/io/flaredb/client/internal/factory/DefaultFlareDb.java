@@ -1,0 +1,257 @@
+package io.flaredb.client.internal.factory;
+
+import io.flaredb.client.CasKv;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.RawKv;
+import io.flaredb.client.admin.Cluster;
+import io.flaredb.client.auth.Auth;
+import io.flaredb.client.internal.blocking.BlockingAuthClient;
+import io.flaredb.client.internal.blocking.BlockingCasClient;
+import io.flaredb.client.internal.blocking.BlockingClusterClient;
+import io.flaredb.client.internal.blocking.BlockingLeaseClient;
+import io.flaredb.client.internal.blocking.BlockingRawClient;
+import io.flaredb.client.internal.blocking.BlockingTsoClient;
+import io.flaredb.client.internal.blocking.BlockingWatchClient;
+import io.flaredb.client.internal.concurrent.CallbackPool;
+import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.client.internal.coordination.RecipeClient;
+import io.flaredb.client.internal.keepalive.LeaseRenewer;
+import io.flaredb.client.internal.operation.AsyncAuthClient;
+import io.flaredb.client.internal.operation.AsyncCasClient;
+import io.flaredb.client.internal.operation.AsyncClusterClient;
+import io.flaredb.client.internal.operation.AsyncLeaseClient;
+import io.flaredb.client.internal.operation.AsyncRawClient;
+import io.flaredb.client.internal.operation.AsyncTsoClient;
+import io.flaredb.client.internal.operation.AsyncWatchClient;
+import io.flaredb.client.internal.operation.KeepAliveSender;
+import io.flaredb.client.internal.operation.OperationRunner;
+import io.flaredb.client.internal.operation.PerKeyUpdateQueue;
+import io.flaredb.client.internal.remote.RemoteBackend;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.internal.watcher.WatchManager;
+import io.flaredb.client.lease.Leases;
+import io.flaredb.client.recipe.Recipes;
+import io.flaredb.client.tso.Tso;
+import io.flaredb.client.watch.Watches;
+import java.time.Duration;
+import java.util.concurrent.Executor;
+import java.util.function.Function;
+
+/** Implements {@link FlareDb} on top of a remote or embedded {@link Backend}. Thread-safe. */
+public final class DefaultFlareDb implements FlareDb {
+    private static final int LEASE_LOSS_THREADS = 32;
+    private static final int LEASE_COMPLETION_THREADS = 8;
+    private static final int MAX_LOCK_OPERATIONS = 1 << 20;
+
+    private final Backend backend;
+    private final Timer timer;
+
+    /**
+     * Serves leases and locks. The other timer can run the application's code, such as a token
+     * supplier.
+     */
+    private final Timer leaseTimer;
+
+    /** Has separate permits, so that an application at its in-flight limit keeps its locks. */
+    private final OperationRunner.Lifecycle lockLifecycle;
+
+    private final CallbackPool leaseLossCallbacks;
+    private final CallbackPool leaseCompletions;
+    private final WatchManager lockWatchManager;
+    private final RetryLoop retry;
+    private final OperationRunner.Lifecycle lifecycle;
+    private final RawKv raw;
+    private final CasKv cas;
+    private final WatchManager watchManager;
+    private final Watches watches;
+    private final LeaseRenewer renewer;
+    private final Leases leases;
+    private final RecipeClient recipes;
+    private final Tso tso;
+    private final Cluster cluster;
+    private final Auth auth;
+
+    /** Creates a client of the cluster that has these comma-separated endpoints. */
+    public static FlareDb connect(String endpoints, FlareDbOptions options) {
+        return open(
+                "flaredb-client-timer",
+                timer ->
+                        new RemoteBackend(
+                                endpoints,
+                                options.endpointsOnly(),
+                                new ClientIdentity(options.credentials(), options.token()),
+                                options.metrics(),
+                                timer),
+                options);
+    }
+
+    /** Starts a timer thread and opens a backend that uses it. The result owns both. */
+    static FlareDb open(
+            String timerThreadName, Function<Timer, Backend> backend, FlareDbOptions options) {
+        Timer timer = new Timer(timerThreadName);
+        try {
+            return new DefaultFlareDb(backend.apply(timer), timer, options);
+        } catch (RuntimeException | Error e) {
+            timer.close();
+            throw e;
+        }
+    }
+
+    private DefaultFlareDb(Backend backend, Timer timer, FlareDbOptions options) {
+        this.backend = backend;
+        this.timer = timer;
+        this.retry = new RetryLoop(timer);
+        this.lifecycle = new OperationRunner.Lifecycle(options);
+        OperationRunner direct = OperationRunner.direct(options, lifecycle);
+        OperationRunner dispatching = OperationRunner.dispatching(options, lifecycle);
+        Executor executor = options.executor();
+        PerKeyUpdateQueue updates = new PerKeyUpdateQueue(timer);
+        KvSender kv = backend.kv();
+        KvSender coordinationKv = backend.coordinationKv();
+        KvSender staleKv = kv.stale();
+        RawKv staleRaw =
+                new BlockingRawClient(
+                        new AsyncRawClient(staleKv.forBlockingCallers(), direct),
+                        new AsyncRawClient(staleKv, dispatching),
+                        executor,
+                        null);
+        this.raw =
+                new BlockingRawClient(
+                        new AsyncRawClient(kv.forBlockingCallers(), direct),
+                        new AsyncRawClient(kv, dispatching),
+                        executor,
+                        staleRaw);
+        CasKv staleCas =
+                new BlockingCasClient(
+                        new AsyncCasClient(
+                                staleKv.forBlockingCallers(), kv, direct, retry, updates, executor),
+                        new AsyncCasClient(staleKv, kv, dispatching, retry, updates, executor),
+                        executor,
+                        null);
+        this.cas =
+                new BlockingCasClient(
+                        new AsyncCasClient(
+                                kv.forBlockingCallers(), kv, direct, retry, updates, executor),
+                        new AsyncCasClient(kv, kv, dispatching, retry, updates, executor),
+                        executor,
+                        staleCas);
+        this.watchManager = WatchManager.forBlockingListeners(backend, timer, options.metrics());
+        this.watches =
+                new BlockingWatchClient(
+                        new AsyncWatchClient(watchManager, direct),
+                        new AsyncWatchClient(watchManager, dispatching));
+        this.leaseTimer = new Timer("flaredb-lease-timer");
+        this.leaseLossCallbacks =
+                new CallbackPool(
+                        "flaredb-lease-lost", LEASE_LOSS_THREADS, Duration.ZERO, leaseTimer);
+        this.leaseCompletions =
+                new CallbackPool(
+                        "flaredb-lease-result",
+                        LEASE_COMPLETION_THREADS,
+                        Duration.ZERO,
+                        leaseTimer);
+        Executor leaseExecutor = leaseCompletions.relayTo(executor);
+        this.renewer =
+                new LeaseRenewer(
+                        new KeepAliveSender(coordinationKv, options),
+                        leaseTimer::after,
+                        System::nanoTime,
+                        leaseLossCallbacks,
+                        leaseExecutor,
+                        options.metrics());
+        this.leases =
+                new BlockingLeaseClient(
+                        new AsyncLeaseClient(coordinationKv, direct, renewer),
+                        new AsyncLeaseClient(
+                                coordinationKv,
+                                OperationRunner.dispatching(
+                                        options.withExecutor(leaseExecutor), lifecycle),
+                                renewer),
+                        executor);
+        this.lockLifecycle =
+                new OperationRunner.Lifecycle(options.withMaxInFlight(MAX_LOCK_OPERATIONS));
+        this.lockWatchManager = WatchManager.forLocks(backend, leaseTimer, options.metrics());
+        OperationRunner forLocks = OperationRunner.direct(options, lockLifecycle);
+        this.recipes =
+                new RecipeClient(
+                        new AsyncCasClient(
+                                coordinationKv, coordinationKv, forLocks, retry, updates, executor),
+                        new AsyncLeaseClient(coordinationKv, forLocks, renewer),
+                        new AsyncWatchClient(watchManager, direct),
+                        new AsyncWatchClient(lockWatchManager, forLocks),
+                        leaseTimer,
+                        options);
+        this.tso =
+                new BlockingTsoClient(
+                        new AsyncTsoClient(backend, direct),
+                        new AsyncTsoClient(backend, dispatching));
+        this.auth =
+                new BlockingAuthClient(
+                        new AsyncAuthClient(backend.auth(), direct),
+                        new AsyncAuthClient(backend.auth(), dispatching));
+        this.cluster =
+                new BlockingClusterClient(
+                        new AsyncClusterClient(backend, direct),
+                        new AsyncClusterClient(backend, dispatching));
+    }
+
+    @Override
+    public RawKv raw() {
+        return raw;
+    }
+
+    @Override
+    public CasKv cas() {
+        return cas;
+    }
+
+    @Override
+    public Watches watches() {
+        return watches;
+    }
+
+    @Override
+    public Leases leases() {
+        return leases;
+    }
+
+    @Override
+    public Recipes recipes() {
+        return recipes;
+    }
+
+    @Override
+    public Tso tso() {
+        return tso;
+    }
+
+    @Override
+    public Cluster cluster() {
+        return cluster;
+    }
+
+    @Override
+    public Auth auth() {
+        return auth;
+    }
+
+    @Override
+    public void close() {
+        recipes.close();
+        lifecycle.close();
+        lockLifecycle.close();
+        lockWatchManager.close();
+        watchManager.close();
+        renewer.close();
+        leaseLossCallbacks.close();
+        leaseCompletions.close();
+        retry.close();
+        backend.close();
+        leaseTimer.close();
+        timer.close();
+    }
+}

@@ -1,0 +1,54 @@
+package io.flaredb.client.internal.factory;
+
+import io.flaredb.client.EmbeddedOptions;
+import io.flaredb.client.FlareDb;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.internal.spi.EmbeddedProvider;
+import java.nio.file.Path;
+import java.util.Optional;
+import java.util.ServiceLoader;
+
+/**
+ * Loads the optional {@code rdb-embedded} module, which requires a newer Java version than the
+ * client.
+ */
+public final class EmbeddedLoader {
+    static final int MIN_JAVA_VERSION = 25;
+
+    private EmbeddedLoader() {}
+
+    public static FlareDb open(Path dataDir, FlareDbOptions options, EmbeddedOptions store) {
+        return open(
+                dataDir,
+                options,
+                store,
+                Runtime.version().feature(),
+                FlareDb.class.getClassLoader());
+    }
+
+    static FlareDb open(
+            Path dataDir,
+            FlareDbOptions options,
+            EmbeddedOptions store,
+            int javaVersion,
+            ClassLoader classLoader) {
+        if (javaVersion < MIN_JAVA_VERSION) { // check first, because its classes would fail to load
+            throw new RequestRejectedException(
+                    "an embedded FlareDB requires Java "
+                            + MIN_JAVA_VERSION
+                            + " or newer; this is Java "
+                            + javaVersion);
+        }
+        Optional<EmbeddedProvider> provider =
+                ServiceLoader.load(EmbeddedProvider.class, classLoader).findFirst();
+        if (provider.isEmpty()) {
+            throw new RequestRejectedException(
+                    "an embedded FlareDB requires io.flaredb:rdb-embedded; add it to the class path");
+        }
+        return DefaultFlareDb.open(
+                "flaredb-embedded-timer",
+                timer -> provider.get().open(dataDir, store, timer),
+                options);
+    }
+}

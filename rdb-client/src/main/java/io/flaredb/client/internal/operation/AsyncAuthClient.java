@@ -1,0 +1,297 @@
+package io.flaredb.client.internal.operation;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.google.common.hash.Hashing;
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Message;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.auth.AsyncAuth;
+import io.flaredb.client.auth.CallerInfo;
+import io.flaredb.client.auth.IssuedToken;
+import io.flaredb.client.auth.Permission;
+import io.flaredb.client.auth.PolicyChange;
+import io.flaredb.client.auth.RoleInfo;
+import io.flaredb.client.auth.UserInfo;
+import io.flaredb.client.internal.spi.AuthBackend;
+import io.flaredb.proto.auth.AccessPolicy;
+import io.flaredb.proto.auth.AuthGrpc;
+import io.flaredb.proto.auth.CreateRoleRequest;
+import io.flaredb.proto.auth.CreateTokenRequest;
+import io.flaredb.proto.auth.CreateUserRequest;
+import io.flaredb.proto.auth.DeleteRoleRequest;
+import io.flaredb.proto.auth.DeleteUserRequest;
+import io.flaredb.proto.auth.GrantPermissionRequest;
+import io.flaredb.proto.auth.GrantRoleRequest;
+import io.flaredb.proto.auth.PolicyChangeResponse;
+import io.flaredb.proto.auth.RevokePermissionRequest;
+import io.flaredb.proto.auth.RevokeRoleRequest;
+import io.flaredb.proto.auth.RevokeTokenRequest;
+import io.grpc.MethodDescriptor;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+
+/**
+ * Implements the operations on users, roles and tokens. It generates tokens and request IDs.
+ * Thread-safe.
+ */
+public final class AsyncAuthClient implements AsyncAuth {
+    private static final String TOKEN_PREFIX = "flaredb_";
+    private static final int TOKEN_ID_BYTES = 8;
+    private static final int TOKEN_SECRET_BYTES = 32;
+    private static final Duration MAX_TTL = Duration.ofDays(3_650);
+
+    private final AuthBackend backend;
+    private final OperationRunner runner;
+
+    private interface RequestFactory<Q> {
+        Q create(long clusterId, long requestId);
+    }
+
+    public AsyncAuthClient(AuthBackend backend, OperationRunner runner) {
+        this.backend = backend;
+        this.runner = runner;
+    }
+
+    @Override
+    public CompletableFuture<CallerInfo> whoAmI() {
+        return runner.start(backend::whoAmI, AuthMapper::caller);
+    }
+
+    @Override
+    public CompletableFuture<List<UserInfo>> users() {
+        return query(policy -> AuthMapper.users(policy.getUsersList()));
+    }
+
+    @Override
+    public CompletableFuture<UserInfo> user(String name) {
+        Objects.requireNonNull(name, "name");
+        return query(policy ->
+                find("user", name, AuthMapper.users(policy.getUsersList()), UserInfo::name));
+    }
+
+    @Override
+    public CompletableFuture<List<RoleInfo>> roles() {
+        return query(policy -> AuthMapper.roles(policy.getRolesList()));
+    }
+
+    @Override
+    public CompletableFuture<RoleInfo> role(String name) {
+        Objects.requireNonNull(name, "name");
+        return query(policy ->
+                find("role", name, AuthMapper.roles(policy.getRolesList()), RoleInfo::name));
+    }
+
+    @Override
+    public CompletableFuture<PolicyChange> createUser(String name, String... roles) {
+        Objects.requireNonNull(name, "name");
+        List<String> initialRoles = List.of(roles);
+        return change(
+                AuthGrpc.getCreateUserMethod(),
+                (cluster, requestId) ->
+                        CreateUserRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setUser(name)
+                                .addAllRoles(initialRoles)
+                                .build());
+    }
+
+    @Override
+    public CompletableFuture<PolicyChange> deleteUser(String name) {
+        Objects.requireNonNull(name, "name");
+        return change(
+                AuthGrpc.getDeleteUserMethod(),
+                (cluster, requestId) ->
+                        DeleteUserRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setUser(name)
+                                .build());
+    }
+
+    @Override
+    public CompletableFuture<PolicyChange> grantRole(String user, String role) {
+        Objects.requireNonNull(user, "user");
+        Objects.requireNonNull(role, "role");
+        return change(
+                AuthGrpc.getGrantRoleMethod(),
+                (cluster, requestId) ->
+                        GrantRoleRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setUser(user)
+                                .setRole(role)
+                                .build());
+    }
+
+    @Override
+    public CompletableFuture<PolicyChange> revokeRole(String user, String role) {
+        Objects.requireNonNull(user, "user");
+        Objects.requireNonNull(role, "role");
+        return change(
+                AuthGrpc.getRevokeRoleMethod(),
+                (cluster, requestId) ->
+                        RevokeRoleRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setUser(user)
+                                .setRole(role)
+                                .build());
+    }
+
+    @Override
+    public CompletableFuture<PolicyChange> createRole(String name) {
+        Objects.requireNonNull(name, "name");
+        return change(
+                AuthGrpc.getCreateRoleMethod(),
+                (cluster, requestId) ->
+                        CreateRoleRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setRole(name)
+                                .build());
+    }
+
+    @Override
+    public CompletableFuture<PolicyChange> deleteRole(String name) {
+        Objects.requireNonNull(name, "name");
+        return change(
+                AuthGrpc.getDeleteRoleMethod(),
+                (cluster, requestId) ->
+                        DeleteRoleRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setRole(name)
+                                .build());
+    }
+
+    @Override
+    public CompletableFuture<PolicyChange> grant(String role, Permission permission, Bytes prefix) {
+        Objects.requireNonNull(role, "role");
+        var grant = AuthMapper.toProto(permission, prefix);
+        return change(
+                AuthGrpc.getGrantPermissionMethod(),
+                (cluster, requestId) ->
+                        GrantPermissionRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setRole(role)
+                                .setGrant(grant)
+                                .build());
+    }
+
+    @Override
+    public CompletableFuture<PolicyChange> revoke(
+            String role, Permission permission, Bytes prefix) {
+        Objects.requireNonNull(role, "role");
+        var grant = AuthMapper.toProto(permission, prefix);
+        return change(
+                AuthGrpc.getRevokePermissionMethod(),
+                (cluster, requestId) ->
+                        RevokePermissionRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setRole(role)
+                                .setGrant(grant)
+                                .build());
+    }
+
+    @Override
+    public CompletableFuture<PolicyChange> revokeToken(String id) {
+        Objects.requireNonNull(id, "id");
+        return change(
+                AuthGrpc.getRevokeTokenMethod(),
+                (cluster, requestId) ->
+                        RevokeTokenRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setRequestId(requestId)
+                                .setTokenId(withoutSecret(id))
+                                .build());
+    }
+
+    @Override
+    public CompletableFuture<IssuedToken> createToken(String user) {
+        return issueToken(user, 0);
+    }
+
+    @Override
+    public CompletableFuture<IssuedToken> createToken(String user, Duration ttl) {
+        if (ttl.compareTo(Duration.ofMillis(1)) < 0 || ttl.compareTo(MAX_TTL) > 0) {
+            return CompletableFuture.failedFuture(
+                    new InvalidRequestException(
+                            "ttl is "
+                                    + ttl
+                                    + "; it must be between 1 ms and "
+                                    + MAX_TTL.toDays()
+                                    + " days"));
+        }
+        return issueToken(user, ttl.toMillis());
+    }
+
+    private CompletableFuture<IssuedToken> issueToken(String user, long ttlMillis) {
+        String id = randomHex(TOKEN_ID_BYTES);
+        String token = TOKEN_PREFIX + id + "_" + randomHex(TOKEN_SECRET_BYTES);
+        CreateTokenRequest request =
+                CreateTokenRequest.newBuilder()
+                        .setRequestId(newRequestId())
+                        .setUser(user)
+                        .setTokenId(id)
+                        .setSha256(
+                                ByteString.copyFrom(
+                                        Hashing.sha256().hashString(token, UTF_8).asBytes()))
+                        .setTtlMs(ttlMillis)
+                        .build();
+        return runner.start(
+                deadline ->
+                        backend.createToken(
+                                cluster -> request.toBuilder().setClusterId(cluster).build(),
+                                deadline),
+                response -> new IssuedToken(token, AuthMapper.token(response.getToken())));
+    }
+
+    private <T> CompletableFuture<T> query(Function<AccessPolicy, T> select) {
+        return runner.start(deadline ->
+                backend.policy(deadline).thenApply(response -> select.apply(response.getPolicy())));
+    }
+
+    private <Q extends Message> CompletableFuture<PolicyChange> change(
+            MethodDescriptor<Q, PolicyChangeResponse> method, RequestFactory<Q> request) {
+        long requestId = newRequestId();
+        return runner.start(
+                deadline ->
+                        backend.change(
+                                method, cluster -> request.create(cluster, requestId), deadline),
+                response -> new PolicyChange(response.getUnconfirmedAddressesList()));
+    }
+
+    private static <T> T find(String kind, String name, List<T> all, Function<T, String> nameOf) {
+        return all.stream()
+                .filter(each -> nameOf.apply(each).equals(name))
+                .findFirst()
+                .orElseThrow(() ->
+                        new InvalidRequestException(kind + " \"" + name + "\" does not exist"));
+    }
+
+    /** Returns the ID of a complete token, and any other text unchanged. */
+    private static String withoutSecret(String idOrToken) {
+        String text = idOrToken.strip();
+        return text.startsWith(TOKEN_PREFIX) ? text.split("_", 3)[1] : text;
+    }
+
+    private static long newRequestId() {
+        return new SecureRandom().nextLong() | 1; // 0 would disable the deduplication
+    }
+
+    private static String randomHex(int size) {
+        byte[] bytes = new byte[size];
+        new SecureRandom().nextBytes(bytes);
+        return HexFormat.of().formatHex(bytes);
+    }
+}

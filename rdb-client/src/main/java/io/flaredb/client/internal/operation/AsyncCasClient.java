@@ -1,0 +1,512 @@
+package io.flaredb.client.internal.operation;
+
+import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
+import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.AsyncCasKv;
+import io.flaredb.client.CasBatchResult;
+import io.flaredb.client.CasOperation;
+import io.flaredb.client.CasResult;
+import io.flaredb.client.Expiry;
+import io.flaredb.client.IncrementResult;
+import io.flaredb.client.ScanOptions;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.VersionedEntry;
+import io.flaredb.client.VersionedValue;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.client.internal.spi.ExpiryMapper;
+import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.client.internal.spi.WriteOutcomes;
+import io.flaredb.proto.kv.CasBatchGetRequest;
+import io.flaredb.proto.kv.CasBatchGetResponse;
+import io.flaredb.proto.kv.CasGetRequest;
+import io.flaredb.proto.kv.CasGetResponse;
+import io.flaredb.proto.kv.CasIncrementRequest;
+import io.flaredb.proto.kv.CasPutRequest;
+import io.flaredb.proto.kv.CasScanRequest;
+import io.flaredb.proto.kv.CompareAndDeleteRequest;
+import io.flaredb.proto.kv.CompareAndSwapRequest;
+import io.flaredb.proto.kv.CompareAndSwapResponse;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.kv.Reservation;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/** Implements the CAS key-value operations for both remote and embedded backends. Thread-safe. */
+public final class AsyncCasClient implements AsyncCasKv {
+    private final KvSender kv;
+    private final KvSender leaderKv;
+    private final OperationRunner runner;
+    private final RetryLoop retry;
+    private final PerKeyUpdateQueue updates;
+    private final Executor functionExecutor;
+
+    /**
+     * Creates the client.
+     *
+     * @param leaderKv sends the reservations of updates; its reads are never stale and never block
+     * @param functionExecutor runs the functions of asynchronous updates
+     */
+    public AsyncCasClient(
+            KvSender kv,
+            KvSender leaderKv,
+            OperationRunner runner,
+            RetryLoop retry,
+            PerKeyUpdateQueue updates,
+            Executor functionExecutor) {
+        this.kv = kv;
+        this.leaderKv = leaderKv;
+        this.runner = runner;
+        this.retry = retry;
+        this.updates = updates;
+        this.functionExecutor = functionExecutor;
+    }
+
+    @Override
+    public CompletableFuture<CasResult> put(
+            Bytes key, long expectedVersion, Bytes value, Expiry expiry) {
+        return runner.start(
+                "cas_put",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    ArgumentValidator.checkValue(value);
+                    ArgumentValidator.checkExpiry(expiry);
+                    return ifSupported(
+                            key,
+                            expiry,
+                            deadline,
+                            () ->
+                                    writeConditionally(
+                                            KvMethod.COMPARE_AND_SWAP,
+                                            key,
+                                            (region, id) ->
+                                                    swapRequest(
+                                                                    region,
+                                                                    id,
+                                                                    key,
+                                                                    expectedVersion,
+                                                                    value,
+                                                                    expiry)
+                                                            .setWantCurrentValue(true)
+                                                            .build(),
+                                            deadline));
+                });
+    }
+
+    /** Starts a write, after checking the cluster version if the write changes an expiry. */
+    private <T> CompletableFuture<T> ifSupported(
+            Bytes key, Expiry expiry, Deadline deadline, Supplier<CompletableFuture<T>> write) {
+        return ExpiryMapper.isChange(expiry)
+                ? kv.requireExpirySupport(key, deadline).thenCompose(supported -> write.get())
+                : write.get();
+    }
+
+    private static CompareAndSwapRequest.Builder swapRequest(
+            RegionRef region,
+            RequestId id,
+            Bytes key,
+            long expectedVersion,
+            Bytes value,
+            Expiry expiry) {
+        var request =
+                CompareAndSwapRequest.newBuilder()
+                        .setContext(region.context())
+                        .setRequestId(id)
+                        .setKey(toProto(key))
+                        .setExpectedVersion(expectedVersion)
+                        .setValue(toProto(value));
+        return ExpiryMapper.isChange(expiry)
+                ? request.setExpiry(ExpiryMapper.toProto(expiry))
+                : request;
+    }
+
+    private static CasPutRequest putRequest(
+            RegionRef region, RequestId id, Bytes key, Bytes value, Expiry expiry) {
+        var request =
+                CasPutRequest.newBuilder()
+                        .setContext(region.context())
+                        .setRequestId(id)
+                        .setKey(toProto(key))
+                        .setValue(toProto(value));
+        if (ExpiryMapper.isChange(expiry)) {
+            request.setExpiry(ExpiryMapper.toProto(expiry));
+        }
+        return request.build();
+    }
+
+    private static CasIncrementRequest incrementRequest(
+            RegionRef region, RequestId id, Bytes key, long delta, Expiry expiry) {
+        var request =
+                CasIncrementRequest.newBuilder()
+                        .setContext(region.context())
+                        .setRequestId(id)
+                        .setKey(toProto(key))
+                        .setDelta(delta);
+        if (ExpiryMapper.isChange(expiry)) {
+            request.setExpiry(ExpiryMapper.toProto(expiry));
+        }
+        return request.build();
+    }
+
+    @Override
+    public CompletableFuture<Long> put(Bytes key, Bytes value, Expiry expiry) {
+        return runner.start(
+                "cas_put",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    ArgumentValidator.checkValue(value);
+                    ArgumentValidator.checkExpiry(expiry);
+                    return ifSupported(
+                            key,
+                            expiry,
+                            deadline,
+                            () ->
+                                    kv.write(
+                                            new KvWrite<>(
+                                                    KvMethod.CAS_PUT,
+                                                    List.of(key),
+                                                    (region, id) ->
+                                                            putRequest(
+                                                                    region, id, key, value, expiry),
+                                                    KvMessageMapper::toVersion,
+                                                    WriteOutcomes::swapped),
+                                            deadline));
+                });
+    }
+
+    @Override
+    public CompletableFuture<IncrementResult> increment(Bytes key, long delta, Expiry expiry) {
+        return runner.start(
+                "cas_increment",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    ArgumentValidator.checkExpiry(expiry);
+                    return ifSupported(
+                            key,
+                            expiry,
+                            deadline,
+                            () ->
+                                    kv.write(
+                                            new KvWrite<>(
+                                                    KvMethod.CAS_INCREMENT,
+                                                    List.of(key),
+                                                    (region, id) ->
+                                                            incrementRequest(
+                                                                    region, id, key, delta, expiry),
+                                                    response ->
+                                                            KvMessageMapper.toResult(
+                                                                    key, delta, response),
+                                                    WriteOutcome.Increment::new),
+                                            deadline));
+                });
+    }
+
+    @Override
+    public CompletableFuture<Optional<VersionedValue>> get(Bytes key) {
+        return runner.start(
+                "cas_get",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    return read(key, deadline);
+                });
+    }
+
+    private CompletableFuture<Optional<VersionedValue>> read(Bytes key, Deadline deadline) {
+        return kv.read(
+                KvMethod.CAS_GET,
+                key,
+                region -> getRequest(region, key).build(),
+                (region, response) -> KvMessageMapper.toValue(response),
+                deadline);
+    }
+
+    private static CasGetRequest.Builder getRequest(RegionRef region, Bytes key) {
+        return CasGetRequest.newBuilder().setContext(region.context()).setKey(toProto(key));
+    }
+
+    @Override
+    public CompletableFuture<CasResult> delete(Bytes key, long expectedVersion) {
+        return runner.start(
+                "cas_delete",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    return writeConditionally(
+                            KvMethod.COMPARE_AND_DELETE,
+                            key,
+                            (region, id) ->
+                                    CompareAndDeleteRequest.newBuilder()
+                                            .setContext(region.context())
+                                            .setRequestId(id)
+                                            .setKey(toProto(key))
+                                            .setExpectedVersion(expectedVersion)
+                                            .setWantCurrentValue(true)
+                                            .build(),
+                            deadline);
+                });
+    }
+
+    /**
+     * Executes a conditional write whose conflict must include the current value. A store omits the
+     * value in the response to a duplicate request and when it is short of memory. A conflict
+     * changes nothing, so the write is then issued again with a new request ID.
+     */
+    private <Q> CompletableFuture<CasResult> writeConditionally(
+            KvMethod<Q, CompareAndSwapResponse> method,
+            Bytes key,
+            BiFunction<RegionRef, RequestId, Q> request,
+            Deadline deadline) {
+        KvWrite<Q, CompareAndSwapResponse, CasResult> write =
+                new KvWrite<>(
+                        method,
+                        List.of(key),
+                        request,
+                        KvMessageMapper::toResult,
+                        WriteOutcome.Swap::new);
+        return kv.write(write, deadline)
+                .thenCompose(result ->
+                        isValueOmitted(result)
+                                ? retry.run(
+                                        deadline,
+                                        () ->
+                                                kv.write(write, deadline)
+                                                        .thenApply(AsyncCasClient::requireValue))
+                                : CompletableFuture.completedFuture(result));
+    }
+
+    private static boolean isValueOmitted(CasResult result) {
+        return result instanceof CasResult.Conflict conflict
+                && conflict.currentVersion() != 0
+                && conflict.currentValue().isEmpty();
+    }
+
+    private static CasResult requireValue(CasResult result) {
+        if (isValueOmitted(result)) {
+            throw RetryableException.withoutBackoff(
+                    "the key has a different version, and the store is too busy to return its value");
+        }
+        return result;
+    }
+
+    @Override
+    public CompletableFuture<Void> deleteRange(KeyRange range) {
+        return runner.start(
+                "cas_delete_range",
+                deadline ->
+                        new RangeDeleter(kv, KvMethod.CAS_DELETE_RANGE, deadline).delete(range));
+    }
+
+    @Override
+    public CompletableFuture<CasBatchResult> batch(List<CasOperation> operations) {
+        return runner.start(
+                "cas_batch",
+                deadline -> {
+                    List<CasOperation> batch = List.copyOf(operations);
+                    ArgumentValidator.checkCasBatch(batch);
+                    List<Bytes> keys = batch.stream().map(CasOperation::key).toList();
+                    Supplier<CompletableFuture<CasBatchResult>> write =
+                            () ->
+                                    new BatchWriter(kv, deadline)
+                                            .swapAll(
+                                                    keys,
+                                                    batch.stream()
+                                                            .map(KvMessageMapper::toProto)
+                                                            .toList())
+                                            .thenApply(response ->
+                                                    KvMessageMapper.toResult(keys, response));
+                    return batch.stream().anyMatch(AsyncCasClient::needsExpirySupport)
+                            ? kv.requireExpirySupport(keys.get(0), deadline)
+                                    .thenCompose(supported -> write.get())
+                            : write.get();
+                });
+    }
+
+    /** The unconditional put in a batch was introduced together with expiry. */
+    private static boolean needsExpirySupport(CasOperation operation) {
+        return operation instanceof CasOperation.Put
+                || ExpiryMapper.isChange(KvMessageMapper.expiryOf(operation));
+    }
+
+    @Override
+    public CompletableFuture<VersionedValue> update(
+            Bytes key, Function<Optional<Bytes>, Bytes> change, Expiry expiry) {
+        return update(key, change, expiry, this::runFunction);
+    }
+
+    /** Starts an update whose function runs on the given executor. */
+    public CompletableFuture<VersionedValue> update(
+            Bytes key, Function<Optional<Bytes>, Bytes> change, Expiry expiry, Executor executor) {
+        return runner.start(
+                "cas_update",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    ArgumentValidator.checkExpiry(expiry);
+                    return ifSupported(
+                            key,
+                            expiry,
+                            deadline,
+                            () ->
+                                    updates.run(
+                                            new UpdateAccess(expiry),
+                                            executor,
+                                            key,
+                                            change,
+                                            deadline));
+                });
+    }
+
+    private void runFunction(Runnable task) {
+        try {
+            functionExecutor.execute(task);
+        } catch (RejectedExecutionException e) { // no write is in flight between attempts
+            throw new UnavailableException(
+                    "the update was abandoned: the client's executor rejected its function", e);
+        }
+    }
+
+    @Override
+    public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, int limit) {
+        return runner.start(
+                "cas_scan",
+                deadline -> scanAll(range, ScanOptions.DEFAULT.withLimit(limit), deadline));
+    }
+
+    @Override
+    public CompletableFuture<List<VersionedEntry>> scan(KeyRange range, ScanOptions options) {
+        return runner.start("cas_scan", deadline -> scanAll(range, options, deadline));
+    }
+
+    private CompletableFuture<List<VersionedEntry>> scanAll(
+            KeyRange range, ScanOptions options, Deadline deadline) {
+        return ScanPager.all(pageReader(options), range, options.limit(), deadline);
+    }
+
+    /** Reads one page of a blocking scan. {@code pageLimit} replaces the limit of the options. */
+    public CompletableFuture<Page<VersionedEntry>> scanPage(
+            KeyRange range, ScanOptions options, int pageLimit) {
+        return runner.start(
+                "cas_scan",
+                deadline -> ScanPager.firstPage(pageReader(options), range, pageLimit, deadline));
+    }
+
+    private ScanPager.PageReader<VersionedEntry> pageReader(ScanOptions options) {
+        return (range, limit, deadline) ->
+                ScanPager.readPage(
+                        kv,
+                        KvMethod.CAS_SCAN,
+                        range,
+                        options.reverse(),
+                        (context, part) ->
+                                CasScanRequest.newBuilder()
+                                        .setContext(context)
+                                        .setStartKey(toProto(part.startInclusive()))
+                                        .setEndKey(toProto(part.endExclusive()))
+                                        .setLimit(limit)
+                                        .setReverse(options.reverse())
+                                        .setKeysOnly(options.keysOnly())
+                                        .build(),
+                        response ->
+                                new ScanPager.Chunk<>(
+                                        response.getEntriesList().stream()
+                                                .map(KvMessageMapper::toEntry)
+                                                .toList(),
+                                        response.hasResumeKey(),
+                                        response.getResumeKey()),
+                        deadline);
+    }
+
+    @Override
+    public CompletableFuture<Long> count(KeyRange range) {
+        return runner.start(
+                "cas_count", deadline -> ScanPager.count(kv, KvMethod.CAS_COUNT, range, deadline));
+    }
+
+    @Override
+    public CompletableFuture<Map<Bytes, VersionedValue>> batchGet(Collection<Bytes> keys) {
+        return runner.start(
+                "cas_batch_get",
+                deadline ->
+                        new BatchReader<>(
+                                        kv,
+                                        KvMethod.CAS_BATCH_GET,
+                                        (context, part) ->
+                                                CasBatchGetRequest.newBuilder()
+                                                        .setContext(context)
+                                                        .addAllKeys(part)
+                                                        .build(),
+                                        AsyncCasClient::toChunk,
+                                        deadline)
+                                .read(keys));
+    }
+
+    private static BatchReader.Chunk<VersionedValue> toChunk(CasBatchGetResponse response) {
+        Map<Bytes, VersionedValue> found = new HashMap<>();
+        for (var entry : response.getEntriesList()) {
+            found.put(toBytes(entry.getKey()), KvMessageMapper.toValue(entry));
+        }
+        return new BatchReader.Chunk<>(found, response.getKeysDone());
+    }
+
+    /** Sends the requests of one update. */
+    private final class UpdateAccess implements CasRetryLoop.KeyAccess {
+        private final Expiry expiry;
+
+        UpdateAccess(Expiry expiry) {
+            this.expiry = expiry;
+        }
+
+        @Override
+        public Expiry expiry() {
+            return expiry;
+        }
+
+        @Override
+        public CompletableFuture<Optional<VersionedValue>> get(Bytes key, Deadline deadline) {
+            return read(key, deadline);
+        }
+
+        @Override
+        public CompletableFuture<CasResult> compareAndSwap(
+                Bytes key, long expectedVersion, Bytes value, long updateId, Deadline deadline) {
+            return kv.write(
+                    new KvWrite<>(
+                            KvMethod.COMPARE_AND_SWAP,
+                            List.of(key),
+                            (region, id) ->
+                                    swapRequest(region, id, key, expectedVersion, value, expiry)
+                                            .setUpdateId(updateId)
+                                            .build(),
+                            KvMessageMapper::toResult,
+                            WriteOutcome.Swap::new),
+                    deadline);
+        }
+
+        @Override
+        public CompletableFuture<CasGetResponse> reserve(
+                Bytes key, Reservation reservation, Deadline deadline) {
+            return leaderKv.read(
+                    KvMethod.CAS_GET,
+                    key,
+                    region -> getRequest(region, key).setReservation(reservation).build(),
+                    (region, response) -> response,
+                    deadline);
+        }
+    }
+}

@@ -1,0 +1,319 @@
+package io.flaredb.client.internal.operation;
+
+import com.google.common.collect.Lists;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.ExpiryLimits;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.client.CorruptionException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.keepalive.LeaseRenewer;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.ExpiryMapper;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.lease.AsyncLeases;
+import io.flaredb.client.lease.Lease;
+import io.flaredb.client.lease.LeaseId;
+import io.flaredb.client.lease.LeaseInfo;
+import io.flaredb.client.lease.LeaseSummary;
+import io.flaredb.proto.kv.LeaseGrantResponse;
+import io.flaredb.proto.kv.LeaseStatus;
+import io.flaredb.proto.kv.ListedLease;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Implements the lease operations for both remote and embedded backends. Thread-safe. */
+public final class AsyncLeaseClient implements AsyncLeases {
+    /** Small, because each revocation sends a request to every region. */
+    private static final int CONCURRENT_REVOCATIONS = 16;
+
+    private final KvSender kv;
+    private final OperationRunner runner;
+    private final LeaseRenewer renewer;
+
+    /** Knowing a lease's ID allows attaching keys to it, so IDs must be hard to guess. */
+    private final SecureRandom random = new SecureRandom();
+
+    /**
+     * Creates the client.
+     *
+     * @param kv its reads must never be stale and never block
+     */
+    public AsyncLeaseClient(KvSender kv, OperationRunner runner, LeaseRenewer renewer) {
+        this.kv = kv;
+        this.runner = runner;
+        this.renewer = renewer;
+    }
+
+    @Override
+    public CompletableFuture<Lease> grant(Duration ttl) {
+        return startManaged(
+                "lease_grant",
+                deadline -> {
+                    long sentAt = renewer.now();
+                    Duration rounded = Duration.ofMillis(ExpiryMapper.toMillis(ttl));
+                    return sendGrant(ttl, deadline)
+                            .thenCompose(id -> manage(id, rounded, sentAt, deadline));
+                });
+    }
+
+    @Override
+    public CompletableFuture<LeaseId> grantUnmanaged(Duration ttl) {
+        return runner.start("lease_grant", deadline -> sendGrant(ttl, deadline));
+    }
+
+    private CompletableFuture<LeaseId> sendGrant(Duration ttl, Deadline deadline) {
+        long ttlMs = ExpiryMapper.toMillis(ttl);
+        ArgumentValidator.checkLeaseTtl(ttlMs);
+        byte[] bytes = new byte[ExpiryLimits.LEASE_ID_PREFIX_BYTES];
+        random.nextBytes(bytes);
+        Bytes prefix = Bytes.wrap(bytes);
+        return kv.requireExpirySupport(prefix, deadline)
+                .thenCompose(supported -> new LeaseRequests(kv, deadline).grant(prefix, ttlMs))
+                .thenApply(AsyncLeaseClient::toLeaseId);
+    }
+
+    private static LeaseId toLeaseId(LeaseGrantResponse response) {
+        return switch (response.getResultCase()) {
+            case LEASE_ID -> ExpiryMapper.toLeaseId(response.getLeaseId());
+            case TOO_MANY_LEASES ->
+                    throw new RequestRejectedException(response.getTooManyLeases().getReason());
+            case RESULT_NOT_SET ->
+                    throw new CorruptionException(
+                            "the store's response to a lease grant contains no result");
+        };
+    }
+
+    @Override
+    public CompletableFuture<Lease> keepAlive(LeaseId id) {
+        return startManaged(
+                "lease_keep_alive",
+                deadline -> {
+                    long sentAt = renewer.now();
+                    return sendRenewal(id, deadline)
+                            .thenCompose(ttl -> manage(id, ttl, sentAt, deadline));
+                });
+    }
+
+    /**
+     * Abandons the lease if the caller has cancelled the future, because it could never be closed.
+     */
+    private CompletableFuture<Lease> startManaged(
+            String name, Function<Deadline, CompletableFuture<Lease>> operation) {
+        CompletableFuture<Lease> managed = new CompletableFuture<>();
+        CompletableFuture<Lease> result =
+                runner.start(
+                        name,
+                        deadline ->
+                                operation
+                                        .apply(deadline)
+                                        .thenApply(lease -> {
+                                            managed.complete(lease);
+                                            return lease;
+                                        }));
+        result.whenComplete((lease, error) -> {
+            if (error != null) {
+                managed.thenAccept(Lease::abandon);
+            }
+        });
+        return result;
+    }
+
+    /**
+     * Starts the automatic renewal. The first request may have waited for a connection or an
+     * election for most of the TTL. The lease is then renewed first, so that the caller does not
+     * receive a lease that is already lost.
+     */
+    private CompletableFuture<Lease> manage(
+            LeaseId id, Duration ttl, long sentAt, Deadline deadline) {
+        if (!renewer.isDue(ttl, sentAt)) {
+            return CompletableFuture.completedFuture(renewer.manage(id, ttl, sentAt));
+        }
+        long resentAt = renewer.now();
+        return sendRenewal(id, deadline)
+                .handle((renewed, error) ->
+                        renewer.manage(id, ttl, error == null ? resentAt : sentAt));
+    }
+
+    @Override
+    public CompletableFuture<Duration> renew(LeaseId id) {
+        return runner.start("lease_keep_alive", deadline -> sendRenewal(id, deadline));
+    }
+
+    private CompletableFuture<Duration> sendRenewal(LeaseId id, Deadline deadline) {
+        return new LeaseRequests(kv, deadline)
+                .keepAlive(List.of(id.bytes()))
+                .thenApply(ttls -> {
+                    if (ttls.get(0) == 0) {
+                        renewer.onEnded(id);
+                        throw ExpiryMapper.leaseEnded(id);
+                    }
+                    return Duration.ofMillis(ttls.get(0));
+                });
+    }
+
+    @Override
+    public CompletableFuture<Void> revoke(LeaseId id) {
+        return runner.start(
+                "lease_revoke",
+                deadline ->
+                        new LeaseRequests(kv, deadline)
+                                .revoke(id.bytes())
+                                .thenAccept(response -> {
+                                    renewer.onEnded(id);
+                                    if (response.hasLeaseEnded()) {
+                                        throw ExpiryMapper.leaseEnded(id);
+                                    }
+                                }));
+    }
+
+    @Override
+    public CompletableFuture<Optional<LeaseInfo>> inspect(LeaseId id) {
+        return runner.start(
+                "lease_inspect",
+                deadline -> {
+                    LeaseRequests requests = new LeaseRequests(kv, deadline);
+                    return requests.get(List.of(id.bytes()))
+                            .thenCompose(found -> {
+                                LeaseStatus status = found.get(0);
+                                return status.getTtlMs() == 0
+                                        ? CompletableFuture.completedFuture(
+                                                Optional.<LeaseInfo>empty())
+                                        : requests.keys(id.bytes())
+                                                .thenApply(keys ->
+                                                        Optional.of(toInfo(id, status, keys)));
+                            });
+                });
+    }
+
+    private static LeaseInfo toInfo(LeaseId id, LeaseStatus status, List<Bytes> keys) {
+        return new LeaseInfo(
+                id,
+                Duration.ofMillis(status.getTtlMs()),
+                Duration.ofMillis(status.getRemainingMs()),
+                status.getOwner(),
+                keys);
+    }
+
+    @Override
+    public CompletableFuture<List<LeaseSummary>> list(
+            @Nullable String owner, @Nullable LeaseId after, int limit) {
+        return runner.start(deadline -> {
+            if (limit < 1 || limit > SizeLimits.MAX_BATCH_ENTRIES) {
+                throw new InvalidRequestException(
+                        "limit is %d; it must be between 1 and %d"
+                                .formatted(limit, SizeLimits.MAX_BATCH_ENTRIES));
+            }
+            return ScanPager.all(
+                            (range, unusedLimit, first) ->
+                                    new LeaseRequests(kv, first.renewed()).listPage(owner, range),
+                            idsAfter(after),
+                            limit,
+                            deadline)
+                    .thenApply(leases ->
+                            leases.stream().limit(limit).map(AsyncLeaseClient::toSummary).toList());
+        });
+    }
+
+    private static KeyRange idsAfter(@Nullable LeaseId id) {
+        if (id == null) {
+            return KeyRange.ALL;
+        }
+        byte[] successor = Arrays.copyOf(id.bytes().unsafeArray(), ExpiryLimits.LEASE_ID_BYTES + 1);
+        return new KeyRange(Bytes.wrap(successor), Bytes.EMPTY);
+    }
+
+    private static LeaseSummary toSummary(ListedLease lease) {
+        LeaseStatus status = lease.getStatus();
+        return new LeaseSummary(
+                ExpiryMapper.toLeaseId(lease.getLeaseId()),
+                Duration.ofMillis(status.getTtlMs()),
+                Duration.ofMillis(status.getRemainingMs()),
+                status.getOwner());
+    }
+
+    @Override
+    public CompletableFuture<Long> revokeAll(String owner) {
+        return runner.start(deadline ->
+                new OwnerRevocation(Objects.requireNonNull(owner, "owner"), deadline).run());
+    }
+
+    /** Revokes the leases of one owner, holding one page of them at a time. */
+    private final class OwnerRevocation {
+        private final String owner;
+        private final Deadline deadline;
+        private final AtomicLong revoked = new AtomicLong();
+        private volatile boolean mayHaveRevoked;
+
+        OwnerRevocation(String owner, Deadline deadline) {
+            this.owner = owner;
+            this.deadline = deadline;
+        }
+
+        CompletableFuture<Long> run() {
+            return ScanPager.all(
+                            (range, unusedLimit, unusedDeadline) ->
+                                    requests().listPage(owner, range).thenCompose(this::revokePage),
+                            KeyRange.ALL,
+                            Long.MAX_VALUE,
+                            deadline)
+                    .thenApply(none -> revoked.get())
+                    .exceptionallyCompose(error ->
+                            CompletableFuture.failedFuture(failure(Futures.unwrap(error))));
+        }
+
+        /** Returns the page without its entries. */
+        private CompletableFuture<Page<ListedLease>> revokePage(Page<ListedLease> page) {
+            CompletableFuture<Void> done = CompletableFuture.allOf();
+            for (List<ListedLease> batch :
+                    Lists.partition(page.entries(), CONCURRENT_REVOCATIONS)) {
+                done =
+                        done.thenCompose(previous ->
+                                CompletableFuture.allOf(
+                                        batch.stream()
+                                                .map(this::revokeOne)
+                                                .toArray(CompletableFuture<?>[]::new)));
+            }
+            return done.thenApply(last -> new Page<>(List.of(), page.remaining()));
+        }
+
+        private CompletableFuture<Void> revokeOne(ListedLease lease) {
+            LeaseId id = ExpiryMapper.toLeaseId(lease.getLeaseId());
+            mayHaveRevoked = true;
+            return requests()
+                    .revoke(id.bytes())
+                    .thenAccept(response -> {
+                        renewer.onEnded(id);
+                        if (!response.hasLeaseEnded()) {
+                            revoked.incrementAndGet();
+                        }
+                    });
+        }
+
+        private Throwable failure(Throwable cause) {
+            return mayHaveRevoked
+                    ? new OutcomeUnknownException(
+                            "some leases of user \"%s\" may remain; repeat the revocation: %s"
+                                    .formatted(owner, cause.getMessage()),
+                            cause,
+                            () -> run().thenApply(count -> new WriteOutcome.Written()))
+                    : cause;
+        }
+
+        private LeaseRequests requests() {
+            return new LeaseRequests(kv, deadline.renewed());
+        }
+    }
+}

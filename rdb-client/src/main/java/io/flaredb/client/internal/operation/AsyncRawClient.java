@@ -1,0 +1,212 @@
+package io.flaredb.client.internal.operation;
+
+import static io.flaredb.client.internal.spi.KvMessageMapper.toBytes;
+import static io.flaredb.client.internal.spi.KvMessageMapper.toProto;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.AsyncRawKv;
+import io.flaredb.client.KeyValue;
+import io.flaredb.client.ScanOptions;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RawBatchGetRequest;
+import io.flaredb.proto.kv.RawBatchGetResponse;
+import io.flaredb.proto.kv.RawDeleteRequest;
+import io.flaredb.proto.kv.RawGetRequest;
+import io.flaredb.proto.kv.RawPutRequest;
+import io.flaredb.proto.kv.RawScanRequest;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+
+/** Implements the raw key-value operations for both remote and embedded backends. Thread-safe. */
+public final class AsyncRawClient implements AsyncRawKv {
+    private final KvSender kv;
+    private final OperationRunner runner;
+
+    public AsyncRawClient(KvSender kv, OperationRunner runner) {
+        this.kv = kv;
+        this.runner = runner;
+    }
+
+    @Override
+    public CompletableFuture<Void> put(Bytes key, Bytes value) {
+        return runner.start(
+                "raw_put",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    ArgumentValidator.checkValue(value);
+                    return kv.write(
+                            KvWrite.withoutResult(
+                                    KvMethod.RAW_PUT,
+                                    List.of(key),
+                                    (region, id) ->
+                                            RawPutRequest.newBuilder()
+                                                    .setContext(region.context())
+                                                    .setRequestId(id)
+                                                    .setKey(toProto(key))
+                                                    .setValue(toProto(value))
+                                                    .build()),
+                            deadline);
+                });
+    }
+
+    @Override
+    public CompletableFuture<Optional<Bytes>> get(Bytes key) {
+        return runner.start(
+                "raw_get",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    return kv.read(
+                            KvMethod.RAW_GET,
+                            key,
+                            region ->
+                                    RawGetRequest.newBuilder()
+                                            .setContext(region.context())
+                                            .setKey(toProto(key))
+                                            .build(),
+                            (region, response) ->
+                                    response.hasValue()
+                                            ? Optional.of(toBytes(response.getValue()))
+                                            : Optional.empty(),
+                            deadline);
+                });
+    }
+
+    @Override
+    public CompletableFuture<Void> delete(Bytes key) {
+        return runner.start(
+                "raw_delete",
+                deadline -> {
+                    ArgumentValidator.checkKey(key);
+                    return kv.write(
+                            KvWrite.withoutResult(
+                                    KvMethod.RAW_DELETE,
+                                    List.of(key),
+                                    (region, id) ->
+                                            RawDeleteRequest.newBuilder()
+                                                    .setContext(region.context())
+                                                    .setRequestId(id)
+                                                    .setKey(toProto(key))
+                                                    .build()),
+                            deadline);
+                });
+    }
+
+    @Override
+    public CompletableFuture<Void> deleteRange(KeyRange range) {
+        return runner.start(
+                "raw_delete_range",
+                deadline ->
+                        new RangeDeleter(kv, KvMethod.RAW_DELETE_RANGE, deadline).delete(range));
+    }
+
+    @Override
+    public CompletableFuture<List<KeyValue>> scan(KeyRange range, int limit) {
+        return runner.start(
+                "raw_scan",
+                deadline -> scanAll(range, ScanOptions.DEFAULT.withLimit(limit), deadline));
+    }
+
+    @Override
+    public CompletableFuture<List<KeyValue>> scan(KeyRange range, ScanOptions options) {
+        return runner.start("raw_scan", deadline -> scanAll(range, options, deadline));
+    }
+
+    private CompletableFuture<List<KeyValue>> scanAll(
+            KeyRange range, ScanOptions options, Deadline deadline) {
+        return ScanPager.all(pageReader(options), range, options.limit(), deadline);
+    }
+
+    /** Reads one page of a blocking scan. {@code pageLimit} replaces the limit of the options. */
+    public CompletableFuture<Page<KeyValue>> scanPage(
+            KeyRange range, ScanOptions options, int pageLimit) {
+        return runner.start(
+                "raw_scan",
+                deadline -> ScanPager.firstPage(pageReader(options), range, pageLimit, deadline));
+    }
+
+    private ScanPager.PageReader<KeyValue> pageReader(ScanOptions options) {
+        return (range, limit, deadline) ->
+                ScanPager.readPage(
+                        kv,
+                        KvMethod.RAW_SCAN,
+                        range,
+                        options.reverse(),
+                        (context, part) ->
+                                RawScanRequest.newBuilder()
+                                        .setContext(context)
+                                        .setStartKey(toProto(part.startInclusive()))
+                                        .setEndKey(toProto(part.endExclusive()))
+                                        .setLimit(limit)
+                                        .setReverse(options.reverse())
+                                        .setKeysOnly(options.keysOnly())
+                                        .build(),
+                        response ->
+                                new ScanPager.Chunk<>(
+                                        response.getEntriesList().stream()
+                                                .map(KvMessageMapper::toEntry)
+                                                .toList(),
+                                        response.hasResumeKey(),
+                                        response.getResumeKey()),
+                        deadline);
+    }
+
+    @Override
+    public CompletableFuture<Long> count(KeyRange range) {
+        return runner.start(
+                "raw_count", deadline -> ScanPager.count(kv, KvMethod.RAW_COUNT, range, deadline));
+    }
+
+    @Override
+    public CompletableFuture<Map<Bytes, Bytes>> batchGet(Collection<Bytes> keys) {
+        return runner.start(
+                "raw_batch_get",
+                deadline ->
+                        new BatchReader<>(
+                                        kv,
+                                        KvMethod.RAW_BATCH_GET,
+                                        (context, part) ->
+                                                RawBatchGetRequest.newBuilder()
+                                                        .setContext(context)
+                                                        .addAllKeys(part)
+                                                        .build(),
+                                        AsyncRawClient::toChunk,
+                                        deadline)
+                                .read(keys));
+    }
+
+    private static BatchReader.Chunk<Bytes> toChunk(RawBatchGetResponse response) {
+        Map<Bytes, Bytes> found = new HashMap<>();
+        for (var entry : response.getEntriesList()) {
+            found.put(toBytes(entry.getKey()), toBytes(entry.getValue()));
+        }
+        return new BatchReader.Chunk<>(found, response.getKeysDone());
+    }
+
+    @Override
+    public CompletableFuture<Void> batchPut(Map<Bytes, Bytes> entries) {
+        return runner.start(
+                "raw_batch_put",
+                deadline -> {
+                    List<KeyValue> batch = new ArrayList<>(entries.size());
+                    long sizeBytes = 0;
+                    for (Map.Entry<Bytes, Bytes> entry : entries.entrySet()) {
+                        ArgumentValidator.checkKey(entry.getKey());
+                        ArgumentValidator.checkValue(entry.getValue());
+                        sizeBytes += entry.getKey().size() + entry.getValue().size();
+                        batch.add(new KeyValue(entry.getKey(), entry.getValue()));
+                    }
+                    ArgumentValidator.checkBatch(batch.size(), sizeBytes);
+                    return new BatchWriter(kv, deadline).putAll(batch);
+                });
+    }
+}

@@ -1,0 +1,109 @@
+package io.flaredb.client.internal.operation;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.KeyValue;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.proto.kv.CasBatchRequest;
+import io.flaredb.proto.kv.CasBatchResponse;
+import io.flaredb.proto.kv.CasOperation;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RawBatchPutRequest;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Executes a validated batch write. A raw batch is split by region. A CAS batch must be atomic, and
+ * is therefore rejected if it spans regions.
+ */
+public final class BatchWriter {
+    private final KvSender kv;
+    private final Deadline deadline;
+
+    public BatchWriter(KvSender kv, Deadline deadline) {
+        this.kv = kv;
+        this.deadline = deadline;
+    }
+
+    /** Writes raw keys with one atomic write per region. */
+    public CompletableFuture<Void> putAll(List<KeyValue> entries) {
+        return KeyPartitioner.group(kv, entries, KeyValue::key, deadline)
+                .thenCompose(groups ->
+                        MultiRegionWrite.all(
+                                groups.stream().map(group -> putInRegion(group)).toList()));
+    }
+
+    private MultiRegionWrite.Part putInRegion(List<KeyValue> entries) {
+        List<Bytes> keys = entries.stream().map(KeyValue::key).toList();
+        CompletableFuture<Void> write =
+                kv.write(
+                        KvWrite.withoutResult(
+                                KvMethod.RAW_BATCH_PUT,
+                                keys,
+                                (region, id) -> {
+                                    CrossRegionException.check(region, keys);
+                                    return RawBatchPutRequest.newBuilder()
+                                            .setContext(region.context())
+                                            .setRequestId(id)
+                                            .addAllEntries(
+                                                    entries.stream()
+                                                            .map(KvMessageMapper::toProto)
+                                                            .toList())
+                                            .build();
+                                }),
+                        deadline);
+        return MultiRegionWrite.Part.ofKeys(
+                keys, CrossRegionException.recover(write, staleBoundaries -> putAll(entries)));
+    }
+
+    /**
+     * Executes a CAS batch.
+     *
+     * @param keys the keys of the operations, in the same order
+     */
+    public CompletableFuture<CasBatchResponse> swapAll(
+            List<Bytes> keys, List<CasOperation> operations) {
+        CompletableFuture<CasBatchResponse> write =
+                kv.write(
+                        new KvWrite<>(
+                                KvMethod.CAS_BATCH,
+                                keys,
+                                (region, id) -> {
+                                    CrossRegionException.check(region, keys);
+                                    return CasBatchRequest.newBuilder()
+                                            .setContext(region.context())
+                                            .setRequestId(id)
+                                            .addAllOperations(operations)
+                                            .build();
+                                },
+                                response -> response,
+                                response -> KvMessageMapper.toOutcome(keys, response)),
+                        deadline);
+        return CrossRegionException.recover(
+                write, crossRegion -> reject(keys, operations, crossRegion));
+    }
+
+    /** Rejects a batch that spans regions, or retries it if the cached boundaries were outdated. */
+    private CompletableFuture<CasBatchResponse> reject(
+            List<Bytes> keys, List<CasOperation> operations, CrossRegionException crossRegion) {
+        return kv.locate(crossRegion.outsideKey(), deadline)
+                .thenCompose(other -> {
+                    if (other.regionId() == crossRegion.regionId()) {
+                        return swapAll(keys, operations);
+                    }
+                    throw new InvalidRequestException(
+                            "batch spans regions: key "
+                                    + keys.get(0)
+                                    + " is in region "
+                                    + Long.toUnsignedString(crossRegion.regionId())
+                                    + ", key "
+                                    + crossRegion.outsideKey()
+                                    + " in region "
+                                    + Long.toUnsignedString(other.regionId())
+                                    + "; all keys must be in one region");
+                });
+    }
+}

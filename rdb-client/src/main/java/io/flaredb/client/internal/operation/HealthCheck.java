@@ -1,0 +1,204 @@
+package io.flaredb.client.internal.operation;
+
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.admin.ClusterHealth;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.RegionInfo.Health;
+import io.flaredb.client.admin.StoreInfo;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.Backend;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+
+/**
+ * One run of {@link io.flaredb.client.admin.Cluster#health}. The placement driver learns of a
+ * failure only after a few seconds, so the check also asks each region's leader directly.
+ */
+final class HealthCheck {
+    /** Long enough for an election, so that a leader change is not reported as an outage. */
+    private static final long MAX_PROBE_NANOS = TimeUnit.SECONDS.toNanos(5);
+
+    private static final int PROBES_IN_FLIGHT = 64;
+
+    private final Backend backend;
+    private final Deadline deadline;
+
+    /** Why each probed region cannot serve writes, by region ID. Empty if it can. */
+    private final Map<Long, String> probed = new ConcurrentHashMap<>();
+
+    HealthCheck(Backend backend, Deadline deadline) {
+        this.backend = backend;
+        this.deadline = deadline;
+    }
+
+    CompletableFuture<ClusterHealth> run() {
+        return backend.clusterId(deadline) // fails if no server responds at all
+                .thenCompose(id ->
+                        backend.unreachablePdMembers(probeDeadline())
+                                .thenCombine(
+                                        failureOf(backend.timestamps(1, probeDeadline())),
+                                        (members, failure) ->
+                                                failure.isEmpty()
+                                                        ? checkRegions(members)
+                                                        : withoutPd(members, failure)))
+                .thenCompose(health -> health);
+    }
+
+    private static CompletableFuture<ClusterHealth> withoutPd(
+            List<String> unreachableMembers, String failure) {
+        List<String> problems = new ArrayList<>();
+        problems.add(
+                "the placement driver has no working leader, so the state of the regions is"
+                        + " unknown: "
+                        + failure);
+        problems.addAll(unreachableMembers);
+        return CompletableFuture.completedFuture(
+                new ClusterHealth(false, List.of(), List.of(), problems, List.of()));
+    }
+
+    /** Lists the regions again after the probes, because the new list explains their failures. */
+    private CompletableFuture<ClusterHealth> checkRegions(List<String> unreachableMembers) {
+        return backend.regions(deadline)
+                .thenCompose(this::probeAll)
+                .thenCompose(done ->
+                        backend.regions(deadline)
+                                .thenCombine(
+                                        backend.stores(deadline),
+                                        (regions, stores) ->
+                                                summarize(unreachableMembers, stores, regions)));
+    }
+
+    private CompletableFuture<Void> probeAll(List<RegionInfo> regions) {
+        Queue<RegionInfo> pending = new ConcurrentLinkedQueue<>(regions);
+        Deadline lastStart = probeDeadline();
+        return CompletableFuture.allOf(
+                Stream.generate(() -> probeNext(pending, lastStart))
+                        .limit(PROBES_IN_FLIGHT)
+                        .toArray(CompletableFuture<?>[]::new));
+    }
+
+    private CompletableFuture<Void> probeNext(Queue<RegionInfo> pending, Deadline lastStart) {
+        RegionInfo region = lastStart.isExpired() ? null : pending.poll();
+        if (region == null) {
+            return CompletableFuture.completedFuture(null);
+        }
+        return failureOf(backend.checkWritable(region, lastStart.renewed()))
+                .thenComposeAsync(
+                        failure -> {
+                            probed.put(region.id(), failure);
+                            return probeNext(pending, lastStart);
+                        },
+                        Futures.commonPool());
+    }
+
+    /** Leaves time for the steps that follow a failed probe. */
+    private Deadline probeDeadline() {
+        long millis =
+                TimeUnit.NANOSECONDS.toMillis(
+                        Math.min(MAX_PROBE_NANOS, deadline.remainingNanos() / 5 * 2));
+        return Deadline.after(Duration.ofMillis(Math.max(1, millis)));
+    }
+
+    /** Returns the message with which a probe fails, or an empty string if it succeeds. */
+    private static CompletableFuture<String> failureOf(CompletableFuture<?> probe) {
+        return probe.handle((result, error) -> {
+            if (error == null) {
+                return "";
+            }
+            if (Futures.unwrap(error) instanceof FlareDbException failure && !isDenial(failure)) {
+                return String.valueOf(failure.getMessage());
+            }
+            throw new CompletionException(Futures.unwrap(error));
+        });
+    }
+
+    /**
+     * A denial says nothing about the cluster's health, but a store with a bad certificate does.
+     */
+    private static boolean isDenial(FlareDbException failure) {
+        return failure instanceof AccessDeniedException denied
+                && denied.reason() != AccessDeniedException.Reason.TLS_HANDSHAKE;
+    }
+
+    private ClusterHealth summarize(
+            List<String> unreachableMembers, List<StoreInfo> stores, List<RegionInfo> listed) {
+        List<String> problems = new ArrayList<>();
+        List<String> warnings = new ArrayList<>(unreachableMembers);
+        if (listed.isEmpty()) {
+            problems.add(
+                    "the cluster has no regions yet: it is waiting for its initial stores; if the PD's data was lost, start an empty PD with --join and run 'flaredb recover pd'");
+        }
+        warnings.addAll(storeWarnings(stores));
+        for (StoreInfo store : stores) {
+            String impairment = store.stats().map(StoreInfo.Stats::impairment).orElse("");
+            if (store.state() == StoreInfo.State.UP && !impairment.isEmpty()) {
+                warnings.add(
+                        "store %s at %s avoids leadership: %s"
+                                .formatted(
+                                        Long.toUnsignedString(store.id()),
+                                        store.address(),
+                                        impairment));
+            }
+        }
+        List<RegionInfo> regions = listed.stream().map(this::withProbeResult).toList();
+        for (RegionInfo region : regions) {
+            String name = "region " + Long.toUnsignedString(region.id());
+            if (region.health() == Health.UNAVAILABLE) {
+                problems.add(name + " is unavailable: " + region.problem());
+            } else if (region.health() == Health.UNDER_REPLICATED) {
+                warnings.add(name + " is under-replicated: " + region.problem());
+            }
+        }
+        return new ClusterHealth(true, stores, regions, problems, warnings);
+    }
+
+    private static List<String> storeWarnings(List<StoreInfo> stores) {
+        if (stores.size() > 1
+                && stores.stream()
+                        .allMatch(store -> store.state() == StoreInfo.State.DISCONNECTED)) {
+            return List.of(
+                    "the PD leader has no recent heartbeat from any store; this is normal for a few seconds after its election");
+        }
+        return stores.stream()
+                .filter(store -> store.state() != StoreInfo.State.UP)
+                .filter(store -> store.lifecycle() != StoreInfo.Lifecycle.DECOMMISSIONED)
+                .map(store ->
+                        "store %s%s is %s"
+                                .formatted(
+                                        Long.toUnsignedString(store.id()),
+                                        store.address().isEmpty() ? "" : " at " + store.address(),
+                                        store.state().name().toLowerCase(Locale.ROOT)))
+                .toList();
+    }
+
+    /** A probe is more recent than the placement driver's view, and so overrides it. */
+    private RegionInfo withProbeResult(RegionInfo region) {
+        String failure = probed.get(region.id());
+        if (failure == null || failure.isEmpty() != (region.health() == Health.UNAVAILABLE)) {
+            return region;
+        }
+        return new RegionInfo(
+                region.id(),
+                region.range(),
+                region.epoch(),
+                region.peerStoreIds(),
+                region.leaderStoreId(),
+                region.term(),
+                region.approximateSizeBytes(),
+                region.appliedIndex(),
+                failure.isEmpty() ? Health.UNKNOWN : Health.UNAVAILABLE,
+                failure);
+    }
+}

@@ -1,0 +1,121 @@
+package io.flaredb.client.internal.operation;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.RegionRef;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Splits keys and ranges at region boundaries. The boundaries come from a cache and may be
+ * outdated, so callers check each part again when they build its request.
+ *
+ * <p>Lookups that complete immediately are handled in a loop. Recursion would overflow the stack
+ * when there are thousands of regions.
+ */
+final class KeyPartitioner {
+    private KeyPartitioner() {}
+
+    /** Groups items by the region of their key, preserving their order within each group. */
+    static <T> CompletableFuture<List<List<T>>> group(
+            KvSender kv, List<T> items, Function<T, Bytes> keyOf, Deadline deadline) {
+        return new Grouping<>(kv, items, keyOf, deadline).run();
+    }
+
+    /** Splits a range into one non-empty part per region, in key order. */
+    static CompletableFuture<List<KeyRange>> split(KvSender kv, KeyRange range, Deadline deadline) {
+        return split(kv, range, new ArrayList<>(), deadline);
+    }
+
+    private static CompletableFuture<List<KeyRange>> split(
+            KvSender kv, @Nullable KeyRange range, List<KeyRange> parts, Deadline deadline) {
+        KeyRange remaining = range;
+        while (remaining != null && !remaining.isEmpty()) {
+            KeyRange current = remaining;
+            CompletableFuture<RegionRef> lookup = kv.locate(current.startInclusive(), deadline);
+            if (!Futures.hasSucceeded(lookup)) {
+                return lookup.thenCompose(
+                        region -> split(kv, addPart(current, region, parts), parts, deadline));
+            }
+            remaining = addPart(current, lookup.join(), parts);
+        }
+        return CompletableFuture.completedFuture(parts);
+    }
+
+    private static @Nullable KeyRange addPart(
+            KeyRange range, RegionRef region, List<KeyRange> parts) {
+        KeyRange part = range.intersect(region.range());
+        parts.add(part);
+        return after(range, part);
+    }
+
+    /** Returns the rest of a range after its first part, or null if there is none. */
+    static @Nullable KeyRange after(KeyRange range, KeyRange firstPart) {
+        return firstPart.endExclusive().equals(range.endExclusive())
+                ? null
+                : new KeyRange(firstPart.endExclusive(), range.endExclusive());
+    }
+
+    /** Returns the rest of a range before its last part, or null if there is none. */
+    static @Nullable KeyRange before(KeyRange range, KeyRange lastPart) {
+        return lastPart.startInclusive().equals(range.startInclusive())
+                ? null
+                : new KeyRange(range.startInclusive(), lastPart.startInclusive());
+    }
+
+    /** The state of one {@link #group} call. Its steps run sequentially, so it needs no lock. */
+    private static final class Grouping<T> {
+        private record Group<T>(KeyRange range, List<T> items) {}
+
+        private final KvSender kv;
+        private final List<T> items;
+        private final Function<T, Bytes> keyOf;
+        private final Deadline deadline;
+        private final NavigableMap<Bytes, Group<T>> byStartKey = new TreeMap<>();
+        private final List<List<T>> groups = new ArrayList<>();
+        private int next;
+
+        Grouping(KvSender kv, List<T> items, Function<T, Bytes> keyOf, Deadline deadline) {
+            this.kv = kv;
+            this.items = items;
+            this.keyOf = keyOf;
+            this.deadline = deadline;
+        }
+
+        CompletableFuture<List<List<T>>> run() {
+            while (next < items.size()) {
+                Bytes key = keyOf.apply(items.get(next));
+                Map.Entry<Bytes, Group<T>> floor = byStartKey.floorEntry(key);
+                if (floor != null && floor.getValue().range().contains(key)) {
+                    floor.getValue().items().add(items.get(next++));
+                    continue;
+                }
+                CompletableFuture<RegionRef> lookup = kv.locate(key, deadline);
+                if (!Futures.hasSucceeded(lookup)) {
+                    return lookup.thenCompose(region -> {
+                        startGroup(region);
+                        return run();
+                    });
+                }
+                startGroup(lookup.join());
+            }
+            return CompletableFuture.completedFuture(groups);
+        }
+
+        private void startGroup(RegionRef region) {
+            Group<T> group = new Group<>(region.range(), new ArrayList<>());
+            group.items().add(items.get(next++));
+            byStartKey.put(region.range().startInclusive(), group);
+            groups.add(group.items());
+        }
+    }
+}

@@ -1,0 +1,198 @@
+package io.flaredb.client.internal.operation;
+
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.CasBatchResult;
+import io.flaredb.client.CasResult;
+import io.flaredb.client.CorruptionException;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.FlareDbOptions;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.LeaseEndedException;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.metrics.ClientMetrics;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Semaphore;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Starts operations. Assigns their deadlines, enforces the in-flight limit and completes their
+ * futures on the appropriate thread. Thread-safe.
+ */
+public final class OperationRunner {
+    private static final String ADMIN = "admin";
+
+    private static final Map<Class<?>, String> FAILURE_NAMES =
+            Map.of(
+                    InvalidRequestException.class,
+                    "invalid_request",
+                    LeaseEndedException.class,
+                    "invalid_request",
+                    RequestRejectedException.class,
+                    "rejected",
+                    AccessDeniedException.class,
+                    "access_denied",
+                    UnavailableException.class,
+                    "unavailable",
+                    OutcomeUnknownException.class,
+                    "outcome_unknown",
+                    CorruptionException.class,
+                    "corruption");
+
+    private final FlareDbOptions options;
+    private final Lifecycle lifecycle;
+    private final @Nullable Executor
+            completionExecutor; // null: complete on the thread that has the result
+
+    private OperationRunner(
+            FlareDbOptions options, Lifecycle lifecycle, @Nullable Executor completionExecutor) {
+        this.options = options;
+        this.lifecycle = lifecycle;
+        this.completionExecutor = completionExecutor;
+    }
+
+    /**
+     * Returns a runner for the blocking API. The network thread wakes the waiting thread directly.
+     */
+    public static OperationRunner direct(FlareDbOptions options, Lifecycle lifecycle) {
+        return new OperationRunner(options, lifecycle, null);
+    }
+
+    /** Returns a runner for the asynchronous API, whose dependent stages may block. */
+    public static OperationRunner dispatching(FlareDbOptions options, Lifecycle lifecycle) {
+        return new OperationRunner(options, lifecycle, options.executor());
+    }
+
+    /**
+     * The state that all runners of one client share: the closed flag and the in-flight permits.
+     */
+    public static final class Lifecycle {
+        private final Semaphore permits;
+        private volatile boolean closed;
+
+        public Lifecycle(FlareDbOptions options) {
+            this.permits = new Semaphore(options.maxInFlight());
+        }
+
+        public void close() {
+            closed = true;
+        }
+    }
+
+    /** Starts an administrative operation. These share one name in the metrics. */
+    <T extends @Nullable Object> CompletableFuture<T> start(
+            Function<Deadline, CompletableFuture<T>> operation) {
+        return start(ADMIN, operation);
+    }
+
+    /** Like {@link #start(Function)}, but maps the result. */
+    <A extends @Nullable Object, T extends @Nullable Object> CompletableFuture<T> start(
+            Function<Deadline, CompletableFuture<A>> operation, Function<A, T> mapper) {
+        return start(ADMIN, operation, mapper);
+    }
+
+    /**
+     * Starts an operation. Throws only {@link Error}s; the future never fails with a {@code
+     * CompletionException}.
+     *
+     * @param name the operation's name in the metrics
+     */
+    <T extends @Nullable Object> CompletableFuture<T> start(
+            String name, Function<Deadline, CompletableFuture<T>> operation) {
+        return start(name, operation, value -> value);
+    }
+
+    /**
+     * Like {@link #start(String, Function)}, but maps the result without the extra future that
+     * {@code thenApply} would allocate.
+     *
+     * @param mapper must not throw
+     */
+    <A extends @Nullable Object, T extends @Nullable Object> CompletableFuture<T> start(
+            String name,
+            Function<Deadline, CompletableFuture<A>> operation,
+            Function<A, T> mapper) {
+        if (lifecycle.closed) {
+            return rejected(name, new RequestRejectedException("this client is closed"));
+        }
+        if (!lifecycle.permits.tryAcquire()) {
+            return rejected(
+                    name,
+                    new UnavailableException(
+                            options.maxInFlight()
+                                    + " operations are in flight, which is the"
+                                    + " max-in-flight limit; retry after some have"
+                                    + " completed"));
+        }
+        boolean measured = options.metrics() != ClientMetrics.NONE;
+        long startNanos = measured ? System.nanoTime() : 0;
+        CompletableFuture<A> running;
+        try {
+            running = operation.apply(Deadline.after(options.timeout()));
+        } catch (RuntimeException e) { // for example, an invalid request
+            running = CompletableFuture.failedFuture(e);
+        } catch (Error e) {
+            lifecycle.permits.release();
+            throw e;
+        }
+        options.metrics().operationStarted();
+        CompletableFuture<T> result = new CompletableFuture<>();
+        // An immediate rejection needs no dispatch. A result does, even from an embedded store,
+        // because a dependent stage may block or recursively start further operations.
+        boolean sameThread = completionExecutor == null || running.isCompletedExceptionally();
+        running.whenComplete((value, error) -> {
+            lifecycle.permits.release();
+            if (measured) {
+                options.metrics()
+                        .operationCompleted(
+                                name, resultName(value, error), System.nanoTime() - startNanos);
+            }
+            Runnable completion = () -> complete(result, value, mapper, error, options.executor());
+            if (sameThread) {
+                completion.run();
+            } else {
+                Futures.dispatch(options.executor(), completion);
+            }
+        });
+        return result;
+    }
+
+    private <T extends @Nullable Object> CompletableFuture<T> rejected(
+            String name, FlareDbException failure) {
+        options.metrics().operationStarted();
+        options.metrics().operationCompleted(name, resultName(null, failure), 0);
+        return CompletableFuture.failedFuture(failure);
+    }
+
+    private static String resultName(@Nullable Object value, @Nullable Throwable error) {
+        if (error != null) {
+            return FAILURE_NAMES.getOrDefault(Futures.unwrap(error).getClass(), "error");
+        }
+        return value instanceof CasResult.Conflict || value instanceof CasBatchResult.Conflict
+                ? "conflict"
+                : "ok";
+    }
+
+    private static <A extends @Nullable Object, T extends @Nullable Object> void complete(
+            CompletableFuture<T> result,
+            A value,
+            Function<A, T> mapper,
+            @Nullable Throwable error,
+            Executor executor) {
+        if (error == null) {
+            result.complete(mapper.apply(value));
+            return;
+        }
+        Throwable cause = Futures.unwrap(error);
+        result.completeExceptionally(
+                cause instanceof OutcomeUnknownException unknown
+                        ? unknown.withExecutor(executor)
+                        : cause);
+    }
+}

@@ -1,0 +1,99 @@
+package io.flaredb.client.internal.operation;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.VersionedValue;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.client.internal.retry.Deadline;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Serializes a client's updates of the same key, which would otherwise conflict with each other.
+ * Each update starts from the value that its predecessor wrote. Thread-safe.
+ */
+public final class PerKeyUpdateQueue {
+    /**
+     * Limits the wait for a running predecessor. Its function may have started the waiting update,
+     * which would otherwise deadlock.
+     */
+    private static final Duration PREDECESSOR_TIMEOUT = Duration.ofMillis(100);
+
+    /**
+     * An update waits in the queue for at most half of its remaining time, then runs concurrently.
+     */
+    private static final int QUEUE_TIME_DIVISOR = 2;
+
+    private final Timer timer;
+    private final long predecessorTimeoutNanos;
+
+    /**
+     * The result of the last queued update of each key; completes with null if that update fails or
+     * is slow.
+     */
+    private final ConcurrentMap<Bytes, CompletableFuture<@Nullable VersionedValue>>
+            lastUpdateByKey = new ConcurrentHashMap<>();
+
+    public PerKeyUpdateQueue(Timer timer) {
+        this(timer, PREDECESSOR_TIMEOUT);
+    }
+
+    /**
+     * Creates the queue.
+     *
+     * @param predecessorTimeout how long an update waits for a predecessor that has started
+     */
+    PerKeyUpdateQueue(Timer timer, Duration predecessorTimeout) {
+        this.timer = timer;
+        this.predecessorTimeoutNanos = predecessorTimeout.toNanos();
+    }
+
+    /** Queues an update. See {@link CasRetryLoop} for the parameters. */
+    CompletableFuture<VersionedValue> run(
+            CasRetryLoop.KeyAccess keyAccess,
+            Executor functionExecutor,
+            Bytes key,
+            Function<Optional<Bytes>, Bytes> change,
+            Deadline deadline) {
+        CasRetryLoop update =
+                new CasRetryLoop(keyAccess, timer, functionExecutor, key, change, deadline);
+        CompletableFuture<@Nullable VersionedValue> written = new CompletableFuture<>();
+        CompletableFuture<@Nullable VersionedValue> predecessor = lastUpdateByKey.put(key, written);
+        CompletableFuture<VersionedValue> running =
+                predecessor == null
+                        ? start(update, null, written)
+                        : predecessor
+                                .copy()
+                                .completeOnTimeout(
+                                        null,
+                                        deadline.remainingNanos() / QUEUE_TIME_DIVISOR,
+                                        TimeUnit.NANOSECONDS)
+                                .thenComposeAsync(
+                                        expected -> start(update, expected, written),
+                                        functionExecutor);
+        return running.whenComplete((value, failure) -> {
+            lastUpdateByKey.remove(key, written);
+            if (failure == null) {
+                written.complete(value);
+            } else {
+                // asynchronously, because a chain of immediate failures would overflow the stack
+                written.completeAsync(() -> null);
+            }
+        });
+    }
+
+    private CompletableFuture<VersionedValue> start(
+            CasRetryLoop update,
+            @Nullable VersionedValue expected,
+            CompletableFuture<@Nullable VersionedValue> written) {
+        written.completeOnTimeout(null, predecessorTimeoutNanos, TimeUnit.NANOSECONDS);
+        return Futures.started(() -> update.run(expected));
+    }
+}

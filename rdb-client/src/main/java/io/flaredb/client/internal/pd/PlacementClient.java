@@ -1,0 +1,434 @@
+package io.flaredb.client.internal.pd;
+
+import com.google.common.net.HostAndPort;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.StoreInfo;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.client.internal.retry.AttemptTimeouts;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.client.internal.spi.ClusterInfoMapper;
+import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.transport.CallFailedException;
+import io.flaredb.client.internal.transport.ChannelPool;
+import io.flaredb.client.internal.transport.ErrorClassifier;
+import io.flaredb.proto.pd.GetClusterInfoResponse;
+import io.flaredb.proto.pd.GetConfigRequest;
+import io.flaredb.proto.pd.GetRegionRequest;
+import io.flaredb.proto.pd.GetRegionResponse;
+import io.flaredb.proto.pd.ListStoresRequest;
+import io.flaredb.proto.pd.PdMember;
+import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.RemoveStoreRequest;
+import io.flaredb.proto.pd.ScanRegionsRequest;
+import io.flaredb.proto.pd.ScanRegionsResponse;
+import io.grpc.MethodDescriptor;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
+import java.util.function.LongFunction;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** Queries the placement driver for cluster, store and region metadata. Thread-safe. */
+public final class PlacementClient {
+    private static final int REGIONS_PER_CALL = 1_000;
+    private static final long MEMBER_PROBE_NANOS = Duration.ofSeconds(1).toNanos();
+
+    private final PdConnection connection;
+    private final RetryLoop retry;
+    private final AtomicInteger clusterVersion = new AtomicInteger(1);
+
+    /** Creates the client. It refreshes the members until the channels or the timer are closed. */
+    public PlacementClient(
+            List<HostAndPort> endpoints, ChannelPool channels, RetryLoop retry, Timer timer) {
+        this.connection = new PdConnection(endpoints, channels, timer);
+        this.retry = retry;
+    }
+
+    /** Returns a description of the placement driver for error messages. */
+    public String name() {
+        return PdConnection.name(connection.locator().lastAddress());
+    }
+
+    /** Returns the error message for a caller whose deadline passed while it waited for a call. */
+    public String describeTimeout() {
+        return connection.describeTimeout(connection.locator().lastAddress());
+    }
+
+    PdConnection connection() {
+        return connection;
+    }
+
+    /** Returns the cluster ID, or 0 before the first response. */
+    public long cachedClusterId() {
+        return connection.locator().clusterId();
+    }
+
+    /** Returns the highest cluster version that a response has reported, or 1. */
+    public int cachedClusterVersion() {
+        return clusterVersion.get();
+    }
+
+    /** Updates {@link #cachedClusterVersion} from the leader. */
+    public CompletableFuture<Void> refreshClusterVersion(Deadline deadline) {
+        return call(
+                        PlacementDriverGrpc.getGetConfigMethod(),
+                        cluster -> GetConfigRequest.newBuilder().setClusterId(cluster).build(),
+                        deadline)
+                .thenAccept(config -> learnVersion(config.getClusterVersion()));
+    }
+
+    private void learnVersion(int reported) {
+        clusterVersion.accumulateAndGet(reported, Math::max);
+    }
+
+    public CompletableFuture<Long> clusterId(Deadline deadline) {
+        return connection.locator().isBound()
+                ? CompletableFuture.completedFuture(cachedClusterId())
+                : clusterInfo(deadline).thenApply(GetClusterInfoResponse::getClusterId);
+    }
+
+    /** Returns the leader's view of the members or, if no leader responds, another server's. */
+    public CompletableFuture<GetClusterInfoResponse> clusterInfo(Deadline deadline) {
+        return callWithRetry(
+                        deadline,
+                        attempt -> connection.locator().anyServer(attempt.remainingNanos()))
+                .thenApply(server -> server.info());
+    }
+
+    /** Returns a sentence about each known member that does not respond as that member. */
+    public CompletableFuture<List<String>> unreachableMembers(Deadline deadline) {
+        return clusterInfo(deadline)
+                .thenCompose(info -> {
+                    CompletableFuture<List<String>> all =
+                            CompletableFuture.completedFuture(List.of());
+                    for (PdMember member : info.getMembersList()) {
+                        all =
+                                all.thenCombine(
+                                        member.getId() == info.getResponder().getId()
+                                                ? CompletableFuture.completedFuture(
+                                                        problemOf(member, info))
+                                                : probeAnyRoute(member, deadline),
+                                        (others, own) ->
+                                                Stream.concat(others.stream(), own.stream())
+                                                        .toList());
+                    }
+                    return all;
+                });
+    }
+
+    /** A member that only this client cannot reach is not a problem of the cluster. */
+    private CompletableFuture<Optional<String>> probeAnyRoute(PdMember member, Deadline deadline) {
+        CompletableFuture<Optional<String>> first = probe(member, MEMBER_PROBE_NANOS);
+        return first.thenCompose(problem ->
+                problem.isEmpty()
+                        ? first
+                        : connection
+                                .searchRoute(member.getAddress(), deadline)
+                                .thenCompose(relayed ->
+                                        relayed
+                                                ? probe(
+                                                        member,
+                                                        Math.min(
+                                                                MEMBER_PROBE_NANOS,
+                                                                deadline.remainingNanos()))
+                                                : first));
+    }
+
+    private CompletableFuture<Optional<String>> probe(PdMember member, long timeoutNanos) {
+        return Futures.started(() -> connection.clusterInfo(member.getAddress(), timeoutNanos))
+                .handle((info, error) -> problemOf(member, info));
+    }
+
+    private static Optional<String> problemOf(
+            PdMember member, @Nullable GetClusterInfoResponse response) {
+        String name =
+                "PD member " + Long.toUnsignedString(member.getId()) + " at " + member.getAddress();
+        if (response == null) {
+            return Optional.of(name + " does not respond");
+        }
+        if (!response.getImpairment().isEmpty()) {
+            return Optional.of(name + " avoids leadership: " + response.getImpairment());
+        }
+        return response.getResponder().getId() == member.getId()
+                ? Optional.empty()
+                : Optional.of(name + " is gone: the server there does not have its data");
+    }
+
+    /**
+     * Calls a read-only RPC of the leader, and retries it until a response arrives.
+     *
+     * @param request creates the request from the cluster ID
+     */
+    public <Q, R> CompletableFuture<R> call(
+            MethodDescriptor<Q, R> method, LongFunction<Q> request, Deadline deadline) {
+        return callWithRetry(deadline, attempt -> connection.callLeader(method, request, attempt));
+    }
+
+    /**
+     * Like {@link #call}, for an idempotent RPC that changes metadata. The future fails with {@link
+     * OutcomeUnknownException} if no response arrives although the leader may have received it.
+     *
+     * @param unknownOutcome starts that exception's message, for example "the store may have been
+     *     removed"
+     */
+    public <Q, R> CompletableFuture<R> change(
+            MethodDescriptor<Q, R> method,
+            LongFunction<Q> request,
+            String unknownOutcome,
+            Deadline deadline) {
+        return change(method, request, unknownOutcome, Duration.ZERO, deadline);
+    }
+
+    /**
+     * Like the other overload, for an RPC that the leader needs up to {@code minAttempt} to serve.
+     */
+    <Q, R> CompletableFuture<R> change(
+            MethodDescriptor<Q, R> method,
+            LongFunction<Q> request,
+            String unknownOutcome,
+            Duration minAttempt,
+            Deadline deadline) {
+        AtomicBoolean maybeApplied = new AtomicBoolean();
+        return callWithRetry(
+                        deadline,
+                        minAttempt,
+                        attempt -> {
+                            AtomicBoolean foundLeader = new AtomicBoolean();
+                            LongFunction<Q> tracked =
+                                    cluster -> {
+                                        foundLeader.set(true);
+                                        return request.apply(cluster);
+                                    };
+                            return connection
+                                    .callLeader(method, tracked, attempt)
+                                    .whenComplete((response, error) -> {
+                                        if (error != null
+                                                && foundLeader.get()
+                                                && Futures.unwrap(error).getCause()
+                                                        instanceof CallFailedException failed
+                                                && failed.maybeSent()
+                                                && !ErrorClassifier.isDenial(failed.status())) {
+                                            maybeApplied.set(true);
+                                        }
+                                    });
+                        })
+                .exceptionally(error -> {
+                    Throwable cause = Futures.unwrap(error);
+                    throw (cause instanceof UnavailableException
+                                            || cause instanceof AccessDeniedException)
+                                    && maybeApplied.get()
+                            ? new OutcomeUnknownException(
+                                    unknownOutcome + ": " + cause.getMessage(), cause)
+                            : new CompletionException(cause);
+                });
+    }
+
+    /**
+     * Retries until a response arrives. Each attempt gets only part of the timeout, because its
+     * connection may be half-open; the next attempt uses a new connection.
+     *
+     * @param attempt receives the deadline of one attempt
+     */
+    private <R> CompletableFuture<R> callWithRetry(
+            Deadline deadline, Function<Deadline, CompletableFuture<R>> attempt) {
+        return callWithRetry(deadline, Duration.ZERO, attempt);
+    }
+
+    /** Like the other overload, but gives each attempt at least {@code minAttempt}. */
+    <R> CompletableFuture<R> callWithRetry(
+            Deadline deadline,
+            Duration minAttempt,
+            Function<Deadline, CompletableFuture<R>> attempt) {
+        AtomicInteger timedOutAttempts = new AtomicInteger();
+        return retry.run(
+                deadline,
+                () -> {
+                    long nanos =
+                            Math.min(
+                                    deadline.remainingNanos(),
+                                    Math.max(
+                                            minAttempt.toNanos(),
+                                            AttemptTimeouts.nanos(
+                                                    deadline, timedOutAttempts.get())));
+                    Deadline attemptDeadline = Deadline.after(Duration.ofNanos(nanos));
+                    return attempt.apply(attemptDeadline)
+                            .whenComplete((response, error) -> {
+                                if (error != null && attemptDeadline.isExpired()) {
+                                    timedOutAttempts.incrementAndGet();
+                                }
+                            });
+                });
+    }
+
+    /**
+     * Makes one attempt to look up the route of a key. Transient failures are {@link
+     * RetryableException}s.
+     */
+    public CompletableFuture<RegionRoute> route(Bytes key, Deadline deadline) {
+        return connection
+                .callLeader(
+                        PlacementDriverGrpc.getGetRegionMethod(),
+                        cluster ->
+                                GetRegionRequest.newBuilder()
+                                        .setClusterId(cluster)
+                                        .setKey(KvMessageMapper.toProto(key))
+                                        .build(),
+                        deadline)
+                .thenApply(this::fromResponse);
+    }
+
+    private RegionRoute fromResponse(GetRegionResponse response) {
+        long cluster = checkClusterId(response.getClusterId());
+        if (!response.hasRoute()) {
+            throw new RetryableException(
+                    "cluster " + Long.toUnsignedString(cluster) + " has no store yet");
+        }
+        pinClusterId(cluster);
+        learnVersion(response.getClusterVersion());
+        return response.getRoute();
+    }
+
+    /**
+     * Binds this client to a cluster permanently, because it has received a route.
+     *
+     * @throws RequestRejectedException if it is already bound to another cluster
+     */
+    public void pinClusterId(long responseClusterId) {
+        connection.locator().bind(responseClusterId);
+        checkClusterId(responseClusterId);
+    }
+
+    public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
+        return storesFrom(new ArrayList<>(), 0, deadline);
+    }
+
+    private CompletableFuture<List<StoreInfo>> storesFrom(
+            List<StoreInfo> found, long startStoreId, Deadline deadline) {
+        return call(
+                        PlacementDriverGrpc.getListStoresMethod(),
+                        cluster ->
+                                ListStoresRequest.newBuilder()
+                                        .setClusterId(cluster)
+                                        .setStartStoreId(startStoreId)
+                                        .build(),
+                        deadline)
+                .thenCompose(page -> {
+                    checkClusterId(page.getClusterId());
+                    page.getStoresList().stream().map(ClusterInfoMapper::store).forEach(found::add);
+                    return page.getNextStoreId() == 0
+                            ? CompletableFuture.completedFuture(List.copyOf(found))
+                            : storesFrom(found, page.getNextStoreId(), deadline);
+                });
+    }
+
+    public CompletableFuture<Void> removeStore(long storeId, Deadline deadline) {
+        return change(
+                        PlacementDriverGrpc.getRemoveStoreMethod(),
+                        cluster ->
+                                RemoveStoreRequest.newBuilder()
+                                        .setClusterId(cluster)
+                                        .setStoreId(storeId)
+                                        .build(),
+                        "the store may have been removed",
+                        deadline)
+                .thenAccept(done -> {});
+    }
+
+    public CompletableFuture<List<RegionInfo>> regions(Deadline deadline) {
+        return regionsFrom(new ArrayList<>(), Bytes.EMPTY, deadline);
+    }
+
+    private CompletableFuture<List<RegionInfo>> regionsFrom(
+            List<RegionInfo> found, Bytes startKey, Deadline deadline) {
+        return callWithRetry(deadline, attemptDeadline -> scanRegions(startKey, attemptDeadline))
+                .thenCompose(response -> {
+                    response.getRoutesList().stream()
+                            .map(ClusterInfoMapper::region)
+                            .forEach(found::add);
+                    Bytes end =
+                            response.getRoutesCount() == 0
+                                    ? Bytes.EMPTY // the cluster has no regions yet
+                                    : found.get(found.size() - 1).range().endExclusive();
+                    return end.isEmpty()
+                            ? CompletableFuture.completedFuture(List.copyOf(found))
+                            : regionsFrom(found, end, deadline);
+                });
+    }
+
+    /**
+     * Makes one attempt to look up the route of a region. The future fails with {@link
+     * InvalidRequestException} if the region does not exist.
+     */
+    public CompletableFuture<RegionRoute> routeOfRegion(long regionId, Deadline deadline) {
+        return routeFrom(Bytes.EMPTY, regionId, deadline);
+    }
+
+    private CompletableFuture<RegionRoute> routeFrom(
+            Bytes startKey, long regionId, Deadline deadline) {
+        return scanRegions(startKey, deadline)
+                .thenCompose(response -> {
+                    checkClusterId(response.getClusterId());
+                    Bytes end = Bytes.EMPTY;
+                    for (RegionRoute route : response.getRoutesList()) {
+                        if (route.getRegion().getId() == regionId) {
+                            pinClusterId(response.getClusterId());
+                            return CompletableFuture.completedFuture(route);
+                        }
+                        end = KvMessageMapper.toBytes(route.getRegion().getEndKey());
+                    }
+                    if (end.isEmpty()) {
+                        throw new InvalidRequestException(
+                                "region " + Long.toUnsignedString(regionId) + " does not exist");
+                    }
+                    return routeFrom(end, regionId, deadline);
+                });
+    }
+
+    /** Makes one attempt to fetch the routes of up to 1,000 regions in key order. */
+    public CompletableFuture<List<RegionRoute>> routesFrom(Bytes startKey, Deadline deadline) {
+        return scanRegions(startKey, deadline).thenApply(ScanRegionsResponse::getRoutesList);
+    }
+
+    private CompletableFuture<ScanRegionsResponse> scanRegions(Bytes startKey, Deadline deadline) {
+        return connection.callLeader(
+                PlacementDriverGrpc.getScanRegionsMethod(),
+                cluster ->
+                        ScanRegionsRequest.newBuilder()
+                                .setClusterId(cluster)
+                                .setStartKey(KvMessageMapper.toProto(startKey))
+                                .setLimit(REGIONS_PER_CALL)
+                                .build(),
+                deadline);
+    }
+
+    /**
+     * Returns the cluster ID of a response.
+     *
+     * @throws RequestRejectedException if this client is bound to another cluster
+     */
+    private long checkClusterId(long responseClusterId) {
+        RuntimeException otherCluster =
+                connection.checkClusterId(connection.locator().lastAddress(), responseClusterId);
+        if (otherCluster != null) {
+            throw otherCluster;
+        }
+        return responseClusterId;
+    }
+}

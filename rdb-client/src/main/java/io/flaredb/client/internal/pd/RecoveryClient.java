@@ -1,0 +1,132 @@
+package io.flaredb.client.internal.pd;
+
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.admin.RecoveryPlan;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.PlacementDriverGrpc;
+import io.flaredb.proto.pd.RecoverRegionsRequest;
+import io.flaredb.proto.pd.RecoverRegionsResponse;
+import io.flaredb.proto.pd.RegionRecovery;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
+
+/** Plans and runs unsafe region recoveries through the placement driver. Thread-safe. */
+public final class RecoveryClient {
+    /** The leader waits several seconds for the stores that do not respond. */
+    private static final Duration MIN_ATTEMPT = Duration.ofSeconds(15);
+
+    private final PlacementClient placement;
+    private final RetryLoop retry;
+
+    public RecoveryClient(PlacementClient placement, RetryLoop retry) {
+        this.placement = placement;
+        this.retry = retry;
+    }
+
+    public CompletableFuture<RecoveryPlan> plan(Set<Long> lostStoreIds, Deadline deadline) {
+        return placement
+                .callWithRetry(
+                        deadline,
+                        MIN_ATTEMPT,
+                        attempt ->
+                                placement
+                                        .connection()
+                                        .callLeader(
+                                                PlacementDriverGrpc.getRecoverRegionsMethod(),
+                                                cluster -> request(cluster, lostStoreIds).build(),
+                                                attempt))
+                .thenApply(RecoveryClient::toPlan);
+    }
+
+    /** Confirms a recovery, and completes when all of its regions have reported a leader. */
+    public CompletableFuture<RecoveryPlan> recover(
+            Set<Long> lostStoreIds, boolean recreateEmpty, Deadline deadline) {
+        return placement
+                .change(
+                        PlacementDriverGrpc.getRecoverRegionsMethod(),
+                        cluster ->
+                                request(cluster, lostStoreIds)
+                                        .setConfirm(true)
+                                        .setRecreateEmpty(recreateEmpty)
+                                        .build(),
+                        "the recovery may have started",
+                        MIN_ATTEMPT,
+                        deadline)
+                .thenCompose(plan -> awaitRecovered(plan, deadline));
+    }
+
+    private CompletableFuture<RecoveryPlan> awaitRecovered(
+            RecoverRegionsResponse plan, Deadline deadline) {
+        return retry.run(
+                        deadline,
+                        () ->
+                                placement
+                                        .regions(deadline)
+                                        .thenApply(regions -> {
+                                            checkRecovered(plan, regions);
+                                            return toPlan(plan);
+                                        }))
+                .exceptionally(error -> {
+                    Throwable cause = Futures.unwrap(error);
+                    throw new OutcomeUnknownException(
+                            "the recovery has started and continues in the background: "
+                                    + cause.getMessage(),
+                            cause);
+                });
+    }
+
+    private static void checkRecovered(RecoverRegionsResponse plan, List<RegionInfo> regions) {
+        Map<Long, Long> confVersions =
+                regions.stream()
+                        .collect(
+                                Collectors.toMap(
+                                        RegionInfo::id, region -> region.epoch().confVersion()));
+        for (RegionRecovery recovery : plan.getRegionsList()) {
+            Region planned = recovery.getRegion();
+            if (confVersions.getOrDefault(planned.getId(), 0L)
+                    < planned.getEpoch().getConfVersion()) {
+                throw new RetryableException(
+                        "store %s has not recovered region %s yet"
+                                .formatted(
+                                        Long.toUnsignedString(planned.getPeers(0).getStoreId()),
+                                        Long.toUnsignedString(planned.getId())));
+            }
+        }
+    }
+
+    private static RecoverRegionsRequest.Builder request(long clusterId, Set<Long> lostStoreIds) {
+        return RecoverRegionsRequest.newBuilder()
+                .setClusterId(clusterId)
+                .addAllLostStoreIds(lostStoreIds);
+    }
+
+    private static RecoveryPlan toPlan(RecoverRegionsResponse plan) {
+        return new RecoveryPlan(
+                plan.getRegionsList().stream().map(RecoveryClient::toPlan).toList(),
+                plan.getDegradedRegions());
+    }
+
+    private static RecoveryPlan.RegionPlan toPlan(RegionRecovery recovery) {
+        Region region = recovery.getRegion();
+        return new RecoveryPlan.RegionPlan(
+                region.getId(),
+                new KeyRange(
+                        KvMessageMapper.toBytes(region.getStartKey()),
+                        KvMessageMapper.toBytes(region.getEndKey())),
+                region.getPeers(0).getStoreId(),
+                recovery.hasSource(),
+                recovery.getLastLogIndex(),
+                recovery.getKnownAppliedIndex());
+    }
+}

@@ -1,0 +1,480 @@
+package io.flaredb.client.internal.pd;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.flaredb.client.CorruptionException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.client.internal.retry.AttemptTimeouts;
+import io.flaredb.client.internal.retry.Backoff;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.client.internal.transport.CallFailedException;
+import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.tso.TimestampRange;
+import io.flaredb.client.tso.Tso;
+import io.flaredb.net.connect.PdGeneration;
+import io.flaredb.net.connect.PdLocator;
+import io.flaredb.proto.pd.GetTsoResponse;
+import io.grpc.Status;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Batches the timestamp requests of all callers on one stream.
+ *
+ * <p>One request is in flight at a time. Callers that arrive while it is in flight, or while its
+ * response is being distributed, are combined into the next request, so batches grow with the load.
+ * The next request cannot be sent earlier, because the same thread distributes and sends.
+ *
+ * <p>If a request is lost, its timestamps are skipped and it is retried. If it exceeds the
+ * per-attempt timeout, it is retried on a new stream and connection, because the old connection may
+ * be half-open. Late responses on the old stream are ignored to keep timestamps monotonic.
+ *
+ * <p>Every new stream goes to the current leader of the placement driver.
+ *
+ * <p>Invariants, guarded by the lock:
+ *
+ * <ul>
+ *   <li>{@code inFlight} contains the callers of the in-flight request in distribution order, and
+ *       is empty if there is no such request.
+ *   <li>{@code maxTimestamp} is the greatest timestamp received. The next response must exceed it.
+ * </ul>
+ *
+ * <p>Thread-safe. Futures are completed and gRPC is called outside the lock.
+ */
+public final class TimestampStream implements TimestampCall.Listener, AutoCloseable {
+    private static final long MIN_SWEEP_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final long ALREADY_SCHEDULED = -1; // returned instead of a sweep delay
+
+    private record Caller(int count, CompletableFuture<TimestampRange> result, Deadline deadline) {}
+
+    private final PdConnection connection;
+    private final Timer timer;
+
+    @GuardedBy("this")
+    private final Deque<Caller> waiting = new ArrayDeque<>(); // bounded by max-in-flight
+
+    @GuardedBy("this")
+    private List<Caller> inFlight = List.of();
+
+    @GuardedBy("this")
+    private long sentNanos; // System.nanoTime when the in-flight request was sent
+
+    @GuardedBy("this")
+    private int timedOutAttempts; // consecutive requests that exceeded the per-attempt timeout
+
+    @GuardedBy("this")
+    private @Nullable TimestampCall stream;
+
+    @GuardedBy("this")
+    private Backoff backoff = RetryLoop.newBackoff();
+
+    @GuardedBy("this")
+    private ClientIdentity.@Nullable Snapshot streamIdentity;
+
+    @GuardedBy("this")
+    private boolean backingOff; // until the timer fires after a failure
+
+    @GuardedBy("this")
+    private boolean opening; // while the leader is being located for a new stream
+
+    @GuardedBy("this")
+    private boolean distributing;
+
+    @GuardedBy("this")
+    private boolean sweepScheduled;
+
+    @GuardedBy("this")
+    private String lastFailure = ""; // since the last response; empty if there was none
+
+    @GuardedBy("this")
+    private long maxTimestamp;
+
+    @GuardedBy("this")
+    private boolean closed;
+
+    public TimestampStream(PlacementClient placement, Timer timer) {
+        this.connection = placement.connection();
+        this.timer = timer;
+    }
+
+    /**
+     * Requests consecutive timestamps.
+     *
+     * @param count at most {@link Tso#MAX_COUNT}
+     */
+    public CompletableFuture<TimestampRange> next(int count, Deadline deadline) {
+        Caller caller = new Caller(count, new CompletableFuture<>(), deadline);
+        long sweepAfterNanos;
+        boolean canSend;
+        synchronized (this) {
+            if (closed) {
+                return CompletableFuture.failedFuture(RetryLoop.clientClosed());
+            }
+            waiting.add(caller);
+            sweepAfterNanos = nextSweepNanos(caller);
+            canSend = canSend();
+        }
+        scheduleSweep(sweepAfterNanos);
+        if (canSend) {
+            sendWaiting();
+        }
+        return caller.result();
+    }
+
+    /** If this is false, the thread that clears the condition sends the next request. */
+    @GuardedBy("this")
+    private boolean canSend() {
+        return inFlight.isEmpty() && !distributing && !backingOff && !opening && !closed;
+    }
+
+    private void sendWaiting() {
+        TimestampCall call;
+        TimestampCall outdated = null;
+        int count = 0;
+        long openTimeoutNanos = 0;
+        synchronized (this) {
+            if (!canSend() || waiting.isEmpty()) {
+                return;
+            }
+            if (streamIdentity != connection.identity()) { // the token or certificate has changed
+                streamIdentity = connection.identity();
+                outdated = stream;
+                stream = null;
+            }
+            call = stream;
+            if (call == null) {
+                opening = true;
+                openTimeoutNanos = attemptTimeoutNanos(waiting.element());
+            } else {
+                inFlight = new ArrayList<>();
+                sentNanos = System.nanoTime();
+                while (!waiting.isEmpty() && count + waiting.peek().count() <= Tso.MAX_COUNT) {
+                    Caller caller = waiting.remove();
+                    inFlight.add(caller);
+                    count += caller.count();
+                }
+            }
+        }
+        if (outdated != null) {
+            outdated.cancel();
+        }
+        if (call == null) {
+            open(Deadline.after(Duration.ofNanos(openTimeoutNanos)));
+        } else {
+            call.send(count); // exclusive, because a request is now in flight
+        }
+    }
+
+    /** Creates a stream to the leader, and then sends the waiting requests. */
+    @SuppressWarnings("FutureReturnValueIgnored") // the callback handles every outcome
+    private void open(Deadline deadline) {
+        connection
+                .locator()
+                .leader(deadline.remainingNanos())
+                .thenApply(PdLocator.Server::address)
+                .thenApply(address -> new TimestampCall(address, connection.channel(address), this))
+                .whenComplete((call, error) -> {
+                    if (error != null) {
+                        onFailure(null, Futures.unwrap(error), deadline.isExpired());
+                        return;
+                    }
+                    synchronized (this) {
+                        opening = false;
+                        stream = closed ? null : call;
+                    }
+                    sendWaiting();
+                });
+    }
+
+    @Override
+    public void onResponse(TimestampCall call, GetTsoResponse response) {
+        connection.locator().bind(response.getClusterId());
+        RuntimeException otherCluster =
+                connection.checkClusterId(call.address(), response.getClusterId());
+        if (otherCluster != null
+                || !connection.locator().observeGeneration(response.getGeneration())) {
+            // Its timestamps may duplicate earlier ones.
+            String reason =
+                    otherCluster != null
+                            ? String.valueOf(otherCluster.getMessage())
+                            : PdGeneration.describeSuperseded(call.address());
+            connection.locator().onFailure(call.address(), null);
+            onFailure(call, new RetryableException(reason), false);
+            call.cancel();
+            return;
+        }
+        List<Caller> callers;
+        RuntimeException error;
+        synchronized (this) {
+            if (call != stream) {
+                return;
+            }
+            callers = inFlight;
+            inFlight = List.of();
+            error = validate(call, callers, response);
+            if (error == null) {
+                maxTimestamp = response.getFirst() + response.getCount() - 1;
+                backoff = RetryLoop.newBackoff();
+                timedOutAttempts = 0;
+                lastFailure = "";
+                distributing = true;
+            } else {
+                stream = null;
+            }
+        }
+        if (error == null) {
+            distribute(callers, response.getFirst());
+        } else {
+            call.cancel();
+            callers.forEach(caller -> caller.result().completeExceptionally(error));
+        }
+        sendWaiting();
+    }
+
+    @GuardedBy("this")
+    private @Nullable RuntimeException validate(
+            TimestampCall call, List<Caller> callers, GetTsoResponse response) {
+        int count = callers.stream().mapToInt(Caller::count).sum();
+        if (response.getCount() != count || count == 0) {
+            return new CorruptionException(
+                    PdConnection.name(call.address())
+                            + " received a request for "
+                            + count
+                            + " timestamps but returned "
+                            + Integer.toUnsignedString(response.getCount()));
+        }
+        if (Long.compareUnsigned(response.getFirst(), maxTimestamp) <= 0) {
+            return new CorruptionException(
+                    PdConnection.name(call.address())
+                            + " returned timestamp "
+                            + Long.toUnsignedString(response.getFirst())
+                            + " after "
+                            + Long.toUnsignedString(maxTimestamp)
+                            + "; timestamps must increase");
+        }
+        return null;
+    }
+
+    private void distribute(List<Caller> callers, long first) {
+        try {
+            long next = first;
+            for (Caller caller : callers) {
+                caller.result().complete(new TimestampRange(next, caller.count()));
+                next += caller.count();
+            }
+        } finally {
+            synchronized (this) {
+                distributing = false;
+            }
+        }
+    }
+
+    @Override
+    public void onClosed(TimestampCall call, CallFailedException failure) {
+        synchronized (this) {
+            if (call != stream) {
+                return; // cancelled by this class
+            }
+        }
+        RuntimeException error = connection.classify(call.address(), failure);
+        if (failure.status().getCode() == Status.Code.UNIMPLEMENTED
+                || failure.isHandshakeFailure()) {
+            // Only this server may be affected. The search decides whether that is permanent.
+
+            error = new RetryableException(String.valueOf(error.getMessage()));
+        }
+        connection.locator().onFailure(call.address(), failure.redirect());
+        connection.onCallFailed(call.address(), System.nanoTime());
+        onFailure(call, error, false);
+    }
+
+    /**
+     * Retries or fails the callers after a stream has failed.
+     *
+     * @param call null if no leader was found for a new stream
+     */
+    private void onFailure(@Nullable TimestampCall call, Throwable error, boolean timedOut) {
+        boolean retryable = error instanceof RetryableException;
+        List<Caller> rejected = new ArrayList<>();
+        long backoffNanos;
+        synchronized (this) {
+            if (call != stream) {
+                return;
+            }
+            stream = null;
+            opening = false;
+            if (timedOut) {
+                timedOutAttempts++;
+            }
+            for (int i = inFlight.size() - 1; i >= 0; i--) {
+                waiting.addFirst(inFlight.get(i));
+            }
+            inFlight = List.of();
+            lastFailure = String.valueOf(error.getMessage());
+            backoffNanos = backoff.nextDelayNanos();
+            backingOff = retryable;
+            if (!retryable) {
+                rejected.addAll(waiting);
+                waiting.clear();
+            }
+        }
+        rejected.forEach(caller -> caller.result().completeExceptionally(error));
+        if (retryable) {
+            timer.after(backoffNanos, this::resumeAfterBackoff);
+        }
+    }
+
+    private void resumeAfterBackoff() {
+        synchronized (this) {
+            backingOff = false;
+            if (closed) {
+                return;
+            }
+        }
+
+        sendWaiting();
+    }
+
+    /**
+     * Returns the delay of the next sweep. The caller must schedule it after releasing the lock.
+     */
+    @GuardedBy("this")
+    private long nextSweepNanos(Caller oldest) {
+        if (sweepScheduled) {
+            return ALREADY_SCHEDULED;
+        }
+        sweepScheduled = true;
+        long afterNanos =
+                Math.min(
+                        oldest.deadline().remainingNanos(),
+                        inFlight.isEmpty() ? attemptTimeoutNanos(oldest) : remainingAttemptNanos());
+        return Math.max(MIN_SWEEP_DELAY_NANOS, afterNanos);
+    }
+
+    /**
+     * Must be called outside the monitor, because the timer has its own lock. Before Java 24,
+     * virtual threads that wait for a monitor pin their carrier threads. The holder of the timer's
+     * lock could then be left without a carrier, which would deadlock.
+     */
+    private void scheduleSweep(long afterNanos) {
+        if (afterNanos != ALREADY_SCHEDULED) {
+            timer.after(afterNanos, this::sweep);
+        }
+    }
+
+    @GuardedBy("this")
+    private long attemptTimeoutNanos(Caller oldest) {
+        return AttemptTimeouts.nanos(oldest.deadline(), timedOutAttempts);
+    }
+
+    /** Returns the time until the in-flight request exceeds its per-attempt timeout. */
+    @GuardedBy("this")
+    private long remainingAttemptNanos() {
+        return sentNanos + attemptTimeoutNanos(inFlight.get(0)) - System.nanoTime();
+    }
+
+    /**
+     * Fails expired callers and replaces an unresponsive stream. One timer task serves all callers.
+     */
+    private void sweep() {
+        List<Caller> expired = new ArrayList<>();
+        TimestampCall unresponsive = null;
+        long sinceNanos;
+        String reason;
+        long sweepAfterNanos = ALREADY_SCHEDULED;
+        synchronized (this) {
+            sweepScheduled = false;
+            if (closed) {
+                return;
+            }
+            sinceNanos = sentNanos;
+            reason = lastFailure.isEmpty() ? timeoutMessage() : lastFailure;
+            // Callers share one timeout, so the oldest comes first.
+            while (!waiting.isEmpty() && waiting.peek().deadline().isExpired()) {
+                expired.add(waiting.remove());
+            }
+            int expiredInFlight = 0;
+            while (expiredInFlight < inFlight.size()
+                    && inFlight.get(expiredInFlight).deadline().isExpired()) {
+                expired.add(inFlight.get(expiredInFlight));
+                expiredInFlight++;
+            }
+            if (!inFlight.isEmpty()
+                    && (expiredInFlight == inFlight.size() || remainingAttemptNanos() <= 0)) {
+                for (int i = inFlight.size() - 1; i >= expiredInFlight; i--) {
+                    waiting.addFirst(inFlight.get(i));
+                }
+                inFlight = List.of();
+                lastFailure = timeoutMessage();
+                unresponsive = stream;
+                stream = null;
+                timedOutAttempts++;
+                backingOff = unresponsive != null; // until the channel has been told to reconnect
+            }
+            Caller next =
+                    expiredInFlight < inFlight.size()
+                            ? inFlight.get(expiredInFlight)
+                            : waiting.peek();
+            if (next != null) {
+                sweepAfterNanos = nextSweepNanos(next);
+            }
+        }
+        scheduleSweep(sweepAfterNanos);
+        if (unresponsive != null) {
+            unresponsive.cancel();
+            connection.locator().onFailure(unresponsive.address(), null);
+            connection.onCallFailed(unresponsive.address(), sinceNanos);
+            resumeAfterBackoff();
+        }
+        for (Caller caller : expired) {
+            caller.result()
+                    .completeExceptionally(
+                            new UnavailableException(
+                                    reason + caller.deadline().remoteTimeoutSuffix()));
+        }
+        sendWaiting();
+    }
+
+    @GuardedBy("this")
+    private String timeoutMessage() {
+        if (stream == null) {
+            return connection.describeTimeout(connection.locator().lastAddress());
+        }
+        if (!stream.sentTracer().maybeSent()) {
+            return connection.describeUnsent(stream.address());
+        }
+        String lateSend = stream.sentTracer().describeLateSend();
+        return PdConnection.name(stream.address())
+                + " "
+                + (lateSend == null ? "has not responded" : lateSend);
+    }
+
+    /** Fails all pending callers. Idempotent. */
+    @Override
+    public void close() {
+        List<Caller> pending = new ArrayList<>();
+        TimestampCall open;
+        synchronized (this) {
+            closed = true;
+            pending.addAll(inFlight);
+            pending.addAll(waiting);
+            inFlight = List.of();
+            waiting.clear();
+            open = stream;
+            stream = null;
+        }
+        if (open != null) {
+            open.cancel();
+        }
+        pending.forEach(caller -> caller.result().completeExceptionally(RetryLoop.clientClosed()));
+    }
+}

@@ -1,0 +1,106 @@
+package io.flaredb.client.internal.remote;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.routing.RegionLocator;
+import io.flaredb.client.internal.routing.Route;
+import io.flaredb.client.internal.spi.RegionRef;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+
+/**
+ * Sends requests that need no request ID to a region, and retries them until one succeeds or the
+ * deadline expires. Thread-safe.
+ */
+final class RegionRequestSender {
+    private final RegionLocator locator;
+    private final StoreRpcClient stores;
+    private final RetryLoop retry;
+    private final boolean staleReads;
+
+    /** Creates a sender that sends every request to the region's leader. */
+    RegionRequestSender(RegionLocator locator, StoreRpcClient stores, RetryLoop retry) {
+        this(locator, stores, retry, false);
+    }
+
+    private RegionRequestSender(
+            RegionLocator locator, StoreRpcClient stores, RetryLoop retry, boolean staleReads) {
+        this.locator = locator;
+        this.stores = stores;
+        this.retry = retry;
+        this.staleReads = staleReads;
+    }
+
+    /** Returns a sender for reads that any replica may serve. */
+    RegionRequestSender stale() {
+        return new RegionRequestSender(locator, stores, retry, true);
+    }
+
+    CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
+        Route cached = locator.findCached(key);
+        return cached != null
+                ? CompletableFuture.completedFuture(cached)
+                : retry.<Route, RegionRef>run(
+                        deadline, attempt -> locator.find(key, deadline), route -> route);
+    }
+
+    /**
+     * Sends a request to the region that contains a key.
+     *
+     * @param decoder maps the response of each successful attempt
+     * @param resultMapper maps the final result or failure, exactly once
+     */
+    <Q, R, D, T> CompletableFuture<T> sendByKey(
+            Bytes key,
+            StoreMethod<Q, R> method,
+            Function<RegionRef, Q> request,
+            BiFunction<RegionRef, R, D> decoder,
+            RetryLoop.ResultMapper<D, T> resultMapper,
+            Deadline deadline) {
+        RetryState state = new RetryState(deadline);
+        return retry.run(
+                deadline,
+                attempt -> {
+                    state.bind(attempt);
+                    Route cached = locator.findCached(key);
+                    return cached != null
+                            ? send(cached, method, request, decoder, state)
+                            : locator.find(key, deadline)
+                                    .thenCompose(
+                                            route -> send(route, method, request, decoder, state));
+                },
+                resultMapper);
+    }
+
+    /** Sends a request to the region with the given ID. */
+    <Q, R> CompletableFuture<R> sendByRegionId(
+            long regionId,
+            StoreMethod<Q, R> method,
+            Function<RegionRef, Q> request,
+            Deadline deadline) {
+        RetryState state = new RetryState(deadline);
+        return retry.run(
+                deadline,
+                attempt ->
+                        locator.findRegion(regionId, deadline)
+                                .thenCompose(route ->
+                                        send(
+                                                route,
+                                                method,
+                                                request,
+                                                (region, response) -> response,
+                                                state.bind(attempt))));
+    }
+
+    private <Q, R, D> CompletableFuture<D> send(
+            Route leader,
+            StoreMethod<Q, R> method,
+            Function<RegionRef, Q> request,
+            BiFunction<RegionRef, R, D> decoder,
+            RetryState state) {
+        Route route = staleReads ? locator.anyReplica(leader) : leader;
+        return stores.attempt(route, method, request.apply(route), decoder, state);
+    }
+}

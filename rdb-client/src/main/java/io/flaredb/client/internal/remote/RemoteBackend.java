@@ -1,0 +1,293 @@
+package io.flaredb.client.internal.remote;
+
+import com.google.common.net.HostAndPort;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.admin.CompactionResult;
+import io.flaredb.client.admin.ConsistencyReport;
+import io.flaredb.client.admin.PdMemberInfo;
+import io.flaredb.client.admin.RecoveryPlan;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.StoreInfo;
+import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.client.internal.pd.PdMemberAdmin;
+import io.flaredb.client.internal.pd.PlacementClient;
+import io.flaredb.client.internal.pd.RecoveryClient;
+import io.flaredb.client.internal.pd.RemoteAuthBackend;
+import io.flaredb.client.internal.pd.SchedulingClient;
+import io.flaredb.client.internal.pd.TimestampStream;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.routing.RegionLocator;
+import io.flaredb.client.internal.routing.StoreHealth;
+import io.flaredb.client.internal.spi.AuthBackend;
+import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.SchedulingBackend;
+import io.flaredb.client.internal.spi.WatchTransport;
+import io.flaredb.client.internal.transport.Addresses;
+import io.flaredb.client.internal.transport.ChannelPool;
+import io.flaredb.client.internal.transport.ClientIdentity;
+import io.flaredb.client.internal.transport.RouteSelector;
+import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.client.tso.TimestampRange;
+import io.flaredb.proto.kv.RequestId;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * The backend for a cluster that is reached over gRPC through its placement driver. Thread-safe.
+ */
+public final class RemoteBackend implements Backend {
+    private final ChannelPool channels;
+
+    /**
+     * A node serves the PD and a store on one port. Separate connections keep large values from
+     * delaying timestamps, and the PD's responses from hiding a stalled store.
+     */
+    private final ChannelPool pdChannels;
+
+    /**
+     * The application's watches have their own connections and threads, so they delay no request.
+     */
+    private final ChannelPool watchChannels;
+
+    /**
+     * Keeps leases and locks out of the queues and socket buffers that bulk transfers fill, and off
+     * the threads that a direct executor can block.
+     */
+    private final ChannelPool coordinationChannels;
+
+    private final RetryLoop retry;
+    private final PlacementClient placement;
+    private final RemoteKvSender kv;
+    private final RemoteKvSender coordinationKv;
+    private final WatchTransport watches;
+    private final WatchTransport lockWatches;
+    private final RegionAdmin admin;
+    private final StoreAdmin storeAdmin;
+    private final RecoveryClient recovery;
+    private final TimestampStream timestamps;
+
+    /**
+     * Creates the backend. Connections are opened on first use.
+     *
+     * @param endpoints a comma-separated list of "host:port"
+     * @param endpointsOnly whether to connect to no other address
+     * @param timer must remain open until this backend is closed
+     * @throws InvalidRequestException if an address is malformed
+     */
+    public RemoteBackend(
+            String endpoints,
+            boolean endpointsOnly,
+            ClientIdentity identity,
+            ClientMetrics metrics,
+            Timer timer) {
+        // Parse before creating anything that must be closed.
+        List<HostAndPort> addresses = Addresses.parseList(endpoints);
+        this.channels = new ChannelPool(identity);
+        this.pdChannels = new ChannelPool(channels);
+        this.coordinationChannels = ChannelPool.singleThreaded(identity);
+        this.retry = new RetryLoop(timer, metrics);
+        this.placement = new PlacementClient(addresses, pdChannels, retry, timer);
+        StoreHealth health = new StoreHealth();
+        RegionLocator locator = new RegionLocator(placement, health);
+        StoreRpcClient stores = new StoreRpcClient(channels, locator, health, timer);
+        RegionRequestSender regions = new RegionRequestSender(locator, stores, retry);
+        this.kv =
+                new RemoteKvSender(
+                        regions,
+                        new IdempotentWriter(locator, stores, regions, retry),
+                        new ExpiryGate(placement, regions),
+                        null);
+        this.watchChannels = new ChannelPool(identity);
+        this.watches =
+                new RemoteWatchTransport(
+                        watchChannels,
+                        locator,
+                        new StoreRpcClient(watchChannels, locator, health, timer),
+                        retry,
+                        timer);
+        StoreRpcClient coordinationStores =
+                new StoreRpcClient(coordinationChannels, locator, health, timer);
+        RegionRequestSender coordinationRegions =
+                new RegionRequestSender(locator, coordinationStores, retry);
+        this.coordinationKv =
+                new RemoteKvSender(
+                        coordinationRegions,
+                        kv.writer().through(coordinationStores, coordinationRegions),
+                        kv.expiryGate(),
+                        null);
+        this.lockWatches =
+                new RemoteWatchTransport(
+                        coordinationChannels, locator, coordinationStores, retry, timer);
+        this.admin = new RegionAdmin(locator, regions, stores, retry);
+        this.recovery = new RecoveryClient(placement, retry);
+        this.storeAdmin = new StoreAdmin(placement, channels, retry);
+        this.timestamps = new TimestampStream(placement, timer);
+        RouteSelector.install(
+                new RouteSelector.Pools(
+                        coordinationChannels,
+                        pdChannels,
+                        List.of(coordinationChannels, pdChannels, channels, watchChannels)),
+                addresses,
+                endpointsOnly,
+                placement::cachedClusterId,
+                metrics,
+                timer);
+        identity.poll(timer);
+    }
+
+    @Override
+    public KvSender kv() {
+        return kv;
+    }
+
+    @Override
+    public KvSender coordinationKv() {
+        return coordinationKv;
+    }
+
+    /**
+     * Returns a sender for one write whose request ID was chosen by another client. Each region
+     * that the write touches receives that ID. If its session has expired, the write fails with
+     * {@link io.flaredb.client.internal.session.SessionExpiredException}. The other client must
+     * resolve an unknown outcome itself.
+     */
+    public KvSender kv(RequestId callerId) {
+        return new RemoteKvSender(kv.reader(), kv.writer(), kv.expiryGate(), callerId);
+    }
+
+    /** Returns a sender whose writes share no session with those of any other sender. */
+    public KvSender kvWithOwnSessions() {
+        return new RemoteKvSender(
+                kv.reader(), kv.writer().withOwnSessions(), kv.expiryGate(), null);
+    }
+
+    /** Restricts this backend to one cluster. Call it before the first operation. */
+    public void bindTo(long clusterId) {
+        placement.pinClusterId(clusterId);
+    }
+
+    @Override
+    public WatchTransport watches() {
+        return watches;
+    }
+
+    @Override
+    public WatchTransport lockWatches() {
+        return lockWatches;
+    }
+
+    @Override
+    public SchedulingBackend scheduling() {
+        return new SchedulingClient(placement);
+    }
+
+    @Override
+    public AuthBackend auth() {
+        return new RemoteAuthBackend(placement);
+    }
+
+    @Override
+    public CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline) {
+        return timestamps.next(count, deadline);
+    }
+
+    @Override
+    public CompletableFuture<Long> clusterId(Deadline deadline) {
+        return placement.clusterId(deadline);
+    }
+
+    @Override
+    public CompletableFuture<List<PdMemberInfo>> pdMembers(Deadline deadline) {
+        return new PdMemberAdmin(placement).list(deadline);
+    }
+
+    @Override
+    public CompletableFuture<Long> addPdMember(String address, Deadline deadline) {
+        return new PdMemberAdmin(placement).add(address, deadline);
+    }
+
+    @Override
+    public CompletableFuture<Void> removePdMember(long memberId, Deadline deadline) {
+        return new PdMemberAdmin(placement).remove(memberId, deadline);
+    }
+
+    @Override
+    public CompletableFuture<Void> transferPdLeader(long memberId, Deadline deadline) {
+        return new PdMemberAdmin(placement).transferLeader(memberId, deadline);
+    }
+
+    @Override
+    public CompletableFuture<List<String>> unreachablePdMembers(Deadline deadline) {
+        return placement.unreachableMembers(deadline);
+    }
+
+    @Override
+    public CompletableFuture<Void> checkWritable(RegionInfo region, Deadline deadline) {
+        return admin.checkWritable(region.range().startInclusive(), deadline);
+    }
+
+    @Override
+    public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
+        return placement.stores(deadline);
+    }
+
+    @Override
+    public CompletableFuture<Void> removeStore(long storeId, Deadline deadline) {
+        return placement.removeStore(storeId, deadline);
+    }
+
+    @Override
+    public CompletableFuture<CompactionResult> compactStore(long storeId, Deadline deadline) {
+        return storeAdmin.compact(storeId, deadline);
+    }
+
+    @Override
+    public CompletableFuture<List<RegionInfo>> regions(Deadline deadline) {
+        return placement.regions(deadline);
+    }
+
+    @Override
+    public CompletableFuture<Void> transferLeader(long regionId, long storeId, Deadline deadline) {
+        return admin.transferLeader(regionId, storeId, deadline);
+    }
+
+    @Override
+    public CompletableFuture<Void> addPeer(long regionId, long storeId, Deadline deadline) {
+        return admin.addPeer(regionId, storeId, deadline);
+    }
+
+    @Override
+    public CompletableFuture<Void> removePeer(
+            long regionId, long storeId, boolean force, Deadline deadline) {
+        return admin.removePeer(regionId, storeId, force, deadline);
+    }
+
+    @Override
+    public CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
+        return admin.checkRegion(regionId, deadline);
+    }
+
+    @Override
+    public CompletableFuture<RecoveryPlan> planRecovery(Set<Long> lostStoreIds, Deadline deadline) {
+        return recovery.plan(lostStoreIds, deadline);
+    }
+
+    @Override
+    public CompletableFuture<RecoveryPlan> recoverRegions(
+            Set<Long> lostStoreIds, boolean recreateEmpty, Deadline deadline) {
+        return recovery.recover(lostStoreIds, recreateEmpty, deadline);
+    }
+
+    @Override
+    public void close() {
+        retry.close(); // first, so that calls that fail during shutdown are not retried
+        timestamps.close();
+        watchChannels.close();
+        pdChannels.close();
+        coordinationChannels.close();
+        channels.close();
+    }
+}

@@ -1,0 +1,57 @@
+package io.flaredb.client.internal.remote;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.spi.KvSender;
+import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.RequestId;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Sends key-value requests to the stores of a cluster over gRPC. Thread-safe.
+ *
+ * @param callerId the request ID of every write, or null to assign a new ID to each
+ */
+record RemoteKvSender(
+        RegionRequestSender reader,
+        IdempotentWriter writer,
+        ExpiryGate expiryGate,
+        @Nullable RequestId callerId)
+        implements KvSender {
+    @Override
+    public KvSender stale() {
+        return new RemoteKvSender(reader.stale(), writer, expiryGate, callerId);
+    }
+
+    @Override
+    public CompletableFuture<Void> requireExpirySupport(Bytes key, Deadline deadline) {
+        return expiryGate.require(key, deadline);
+    }
+
+    @Override
+    public CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline) {
+        return reader.locate(key, deadline);
+    }
+
+    @Override
+    public <Q, R, T> CompletableFuture<T> read(
+            KvMethod<Q, R> method,
+            Bytes key,
+            Function<RegionRef, Q> request,
+            BiFunction<RegionRef, R, T> result,
+            Deadline deadline) {
+        return reader.sendByKey(
+                key, StoreMethod.of(method), request, result, decoded -> decoded, deadline);
+    }
+
+    @Override
+    public <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
+            KvWrite<Q, R, T> write, Deadline deadline) {
+        return writer.write(write, callerId, deadline);
+    }
+}

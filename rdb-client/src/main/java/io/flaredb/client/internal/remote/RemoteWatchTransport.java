@@ -1,0 +1,206 @@
+package io.flaredb.client.internal.remote;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.client.internal.routing.RegionLocator;
+import io.flaredb.client.internal.routing.Route;
+import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.client.internal.spi.WatchTransport;
+import io.flaredb.client.internal.transport.CallFailedException;
+import io.flaredb.client.internal.transport.ChannelPool;
+import io.flaredb.client.internal.transport.ErrorClassifier;
+import io.flaredb.client.internal.transport.StreamingCall;
+import io.flaredb.proto.kv.FlareWatchGrpc;
+import io.flaredb.proto.kv.WatchRegionRequest;
+import io.flaredb.proto.kv.WatchRegionResponse;
+import io.grpc.Status;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Opens {@code WatchRegion} streams over gRPC, and detects streams that have died. Thread-safe. */
+final class RemoteWatchTransport implements WatchTransport {
+    /** A store sends a response about every 2 s, so a stream that misses three is dead. */
+    private static final long MAX_SILENCE_NANOS = TimeUnit.SECONDS.toNanos(6);
+
+    /**
+     * The backoff grows to this fraction of the time spent so far. Thousands of watches may wait
+     * for the same store during a long outage.
+     */
+    private static final int BACKOFF_DIVISOR = 32;
+
+    private static final int MAX_OPENING_PER_REGION = 256;
+
+    private static final StoreMethod<WatchRegionRequest, WatchRegionResponse> WATCH_REGION =
+            new StoreMethod<>(
+                    FlareWatchGrpc.getWatchRegionMethod(),
+                    StoreMethod.Effect.NONE,
+                    r -> r.hasRegionError() ? r.getRegionError() : null);
+
+    private final ChannelPool channels;
+    private final RegionLocator locator;
+    private final StoreRpcClient stores;
+    private final RetryLoop retry;
+    private final Timer timer;
+    private final WatchOpenLimiter limiter;
+
+    RemoteWatchTransport(
+            ChannelPool channels,
+            RegionLocator locator,
+            StoreRpcClient stores,
+            RetryLoop retry,
+            Timer timer) {
+        this.channels = channels;
+        this.locator = locator;
+        this.stores = stores;
+        this.retry = retry;
+        this.timer = timer;
+        this.limiter = new WatchOpenLimiter(MAX_OPENING_PER_REGION, timer);
+    }
+
+    @Override
+    public CompletableFuture<RegionStream> open(
+            Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
+        return retry.run(deadline, () -> locator.find(key, deadline))
+                .thenCompose(route ->
+                        limiter.open(
+                                route.regionId(),
+                                deadline,
+                                () -> openWithRetries(key, request, deadline)));
+    }
+
+    private CompletableFuture<RegionStream> openWithRetries(
+            Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline) {
+        RetryState state = new RetryState(deadline);
+        return retry.run(
+                deadline,
+                () ->
+                        locator.find(key, deadline)
+                                .thenCompose(route -> attempt(route, request.apply(route), state))
+                                .exceptionally(error -> {
+                                    throw withBackoff(Futures.unwrap(error), deadline);
+                                }));
+    }
+
+    private static RuntimeException withBackoff(Throwable error, Deadline deadline) {
+        if (error instanceof RetryableException failed && !failed.skipsBackoff()) {
+            long spentNanos = deadline.timeoutNanos() - deadline.remainingNanos();
+            return new RetryableException(
+                    String.valueOf(failed.getMessage()),
+                    Math.max(failed.minDelayNanos(), spentNanos / BACKOFF_DIVISOR),
+                    failed.getCause());
+        }
+        return new CompletionException(error);
+    }
+
+    /** Opens one stream. Attempts are not hedged, because each counts against a store's limit. */
+    private CompletableFuture<RegionStream> attempt(
+            Route route, WatchRegionRequest request, RetryState state) {
+        long remainingNanos = state.deadline().remainingNanos();
+        long timeoutNanos =
+                Math.min(remainingNanos, Math.min(MAX_SILENCE_NANOS, state.attemptTimeoutNanos(0)));
+        StreamingCall<WatchRegionResponse> call =
+                StreamingCall.start(
+                        channels.channel(route.address()), WATCH_REGION.descriptor(), request);
+        CompletableFuture<WatchRegionResponse> first = call.next();
+        Runnable cancelTimeout =
+                timer.after(timeoutNanos, () -> call.cancel(Status.DEADLINE_EXCEEDED));
+        return first.handle((response, error) -> {
+            cancelTimeout.run();
+            if (error instanceof CallFailedException failed) {
+                throw stores.callFailed(
+                        route,
+                        WATCH_REGION,
+                        channels.explain(route.address(), failed),
+                        timeoutNanos < remainingNanos,
+                        timeoutNanos,
+                        state);
+            }
+            if (response.hasRegionError()) {
+                call.cancel(Status.CANCELLED);
+                throw stores.handleRegionError(route, response.getRegionError(), state);
+            }
+            OpenStream stream = new OpenStream(route, call, response, state.deadline());
+            stream.checkLiveness();
+            return stream;
+        });
+    }
+
+    private final class OpenStream implements RegionStream {
+        private final Route route;
+        private final StreamingCall<WatchRegionResponse> call;
+        private final WatchRegionResponse firstResponse;
+        private final Deadline openDeadline; // its timeout scales how long a store stays suspect
+        private volatile Runnable cancelCheck = () -> {};
+        private volatile boolean cancelled;
+
+        OpenStream(
+                Route route,
+                StreamingCall<WatchRegionResponse> call,
+                WatchRegionResponse firstResponse,
+                Deadline openDeadline) {
+            this.route = route;
+            this.call = call;
+            this.firstResponse = firstResponse;
+            this.openDeadline = openDeadline;
+        }
+
+        @Override
+        public RegionRef region() {
+            return route;
+        }
+
+        @Override
+        public WatchRegionResponse firstResponse() {
+            return firstResponse;
+        }
+
+        @Override
+        public CompletableFuture<WatchRegionResponse> next() {
+            return call.next().handle(this::onResponse);
+        }
+
+        private WatchRegionResponse onResponse(
+                WatchRegionResponse response, @Nullable Throwable error) {
+            if (error instanceof CallFailedException failed) {
+                // A slow reader learns of a failure late, so the failure says nothing about the
+                // store's present health. The next attempt finds that out.
+                throw ErrorClassifier.ofRead(route.store(), failed);
+            }
+            if (response.hasRegionError()) {
+                throw stores.handleRegionError(
+                        route, response.getRegionError(), new RetryState(openDeadline));
+            }
+            return response;
+        }
+
+        /** Fails a stream that is silent although a response is requested. Reschedules itself. */
+        void checkLiveness() {
+            if (cancelled || timer.isClosed()) {
+                return;
+            }
+            long silentNanos = call.waitingNanos();
+            if (silentNanos >= MAX_SILENCE_NANOS) { // unless a large response is in transit
+                silentNanos = channels.nanosSinceProgress(route.address(), false);
+            }
+            if (silentNanos >= MAX_SILENCE_NANOS) {
+                call.cancel(Status.DEADLINE_EXCEEDED);
+            } else {
+                cancelCheck = timer.after(MAX_SILENCE_NANOS - silentNanos, this::checkLiveness);
+            }
+        }
+
+        @Override
+        public void cancel() {
+            cancelled = true;
+            cancelCheck.run();
+            call.cancel(Status.CANCELLED);
+        }
+    }
+}

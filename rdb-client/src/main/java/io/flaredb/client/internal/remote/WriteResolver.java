@@ -1,0 +1,102 @@
+package io.flaredb.client.internal.remote;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.SizeLimits;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.retry.RetryLoop;
+import io.flaredb.client.internal.retry.SingleFlight;
+import io.flaredb.client.internal.session.RequestTicket;
+import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.spi.KvWrite;
+import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.proto.kv.KvMethod;
+import io.flaredb.proto.kv.ResolveWriteRequest;
+import io.flaredb.proto.kv.ResolveWriteResponse;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/** Resolves and fences one write whose outcome is unknown, and caches the outcome. Thread-safe. */
+final class WriteResolver
+        implements Supplier<CompletableFuture<WriteOutcome>>,
+                RetryLoop.ResultMapper<ResolveWriteResponse, WriteOutcome> {
+    private final RegionRequestSender leaderSender;
+    private final List<Bytes> keys;
+    private final boolean leaseWrite;
+    private final RequestTicket ticket;
+    private final Deadline deadline;
+    private final SingleFlight<WriteOutcome> lookups = new SingleFlight<>();
+    private volatile @Nullable WriteOutcome outcome;
+
+    /**
+     * Creates a resolver.
+     *
+     * @param deadline the write's deadline; each lookup gets the same timeout again
+     */
+    WriteResolver(
+            RegionRequestSender leaderSender,
+            KvWrite<?, ?, ?> write,
+            RequestTicket ticket,
+            Deadline deadline) {
+        this.leaderSender = leaderSender;
+        this.keys = write.keys();
+        this.leaseWrite =
+                write.method() == KvMethod.LEASE_GRANT || write.method() == KvMethod.LEASE_REVOKE;
+        this.ticket = ticket;
+        this.deadline = deadline;
+    }
+
+    @Override
+    public CompletableFuture<WriteOutcome> get() {
+        return lookups.join(this::lookUp);
+    }
+
+    private CompletableFuture<WriteOutcome> lookUp() {
+        // Checked inside the single flight, so that the result of the previous lookup is visible.
+        WriteOutcome cached = outcome;
+        if (cached != null) {
+            return CompletableFuture.completedFuture(cached);
+        }
+        return leaderSender.sendByKey(
+                keys.get(0),
+                StoreMethod.of(KvMethod.RESOLVE_WRITE),
+                this::request,
+                (region, response) -> response,
+                this,
+                deadline.renewed());
+    }
+
+    private ResolveWriteRequest request(RegionRef region) {
+        var request =
+                ResolveWriteRequest.newBuilder()
+                        .setContext(region.context())
+                        .setRequestId(ticket.id())
+                        .setLease(leaseWrite);
+        Bytes key = keys.get(0);
+        if (SizeLimits.keyProblem(key.size())
+                == null) { // a range may start at an invalid key, such as the empty one
+            request.setKey(KvMessageMapper.toProto(key));
+        }
+        return request.build();
+    }
+
+    @Override
+    public WriteOutcome onSuccess(ResolveWriteResponse response) {
+        WriteOutcome resolved = KvMessageMapper.toOutcome(keys, response);
+        outcome = resolved;
+        ticket.release();
+        return resolved;
+    }
+
+    @Override
+    public OutcomeUnknownException onFailure(Throwable cause) {
+        return new OutcomeUnknownException(
+                "the write may have happened, or may still happen; resolving its outcome failed: "
+                        + cause.getMessage(),
+                cause,
+                this);
+    }
+}

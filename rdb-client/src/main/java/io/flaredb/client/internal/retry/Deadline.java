@@ -1,0 +1,78 @@
+package io.flaredb.client.internal.retry;
+
+import java.time.Duration;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/** The time at which an operation times out. Thread-safe. */
+public final class Deadline {
+    private final long atNanos; // based on System.nanoTime
+    private final Duration timeout;
+    private final @Nullable BooleanSupplier cancelled;
+
+    private Deadline(Duration timeout, @Nullable BooleanSupplier cancelled) {
+        this.atNanos = System.nanoTime() + timeout.toNanos();
+        this.timeout = timeout;
+        this.cancelled = cancelled;
+    }
+
+    /** Returns a deadline that expires {@code timeout} from now. */
+    public static Deadline after(Duration timeout) {
+        return new Deadline(timeout, null);
+    }
+
+    /**
+     * Returns a deadline that also expires when the operation is cancelled. The operation then
+     * starts no further attempt, and abandons the current one at its per-attempt timeout.
+     *
+     * @param cancelled must be thread-safe and must not block
+     */
+    public static Deadline after(Duration timeout, BooleanSupplier cancelled) {
+        return new Deadline(timeout, cancelled);
+    }
+
+    /** Returns the remaining time, which is zero or negative once the deadline has expired. */
+    public long remainingNanos() {
+        return cancelled != null && cancelled.getAsBoolean() ? 0 : atNanos - System.nanoTime();
+    }
+
+    public boolean isExpired() {
+        return remainingNanos() <= 0;
+    }
+
+    /** Returns a new deadline with the same timeout, starting now. */
+    public Deadline renewed() {
+        return new Deadline(timeout, cancelled);
+    }
+
+    /** Returns the total timeout. */
+    public long timeoutNanos() {
+        return timeout.toNanos();
+    }
+
+    /** Formats the total timeout, such as "5 s" or "250 ms". */
+    public String timeoutText() {
+        long millis = timeout.toMillis();
+        return millis % 1_000 == 0 ? millis / 1_000 + " s" : millis + " ms";
+    }
+
+    /** Returns the suffix for timeout messages, such as " (gave up after 5 s)". */
+    public String timeoutSuffix() {
+        return " (gave up after " + timeoutText() + ")";
+    }
+
+    /**
+     * Like {@link #timeoutSuffix}, for a timeout that would be attributed to a server. If the
+     * client noticed the deadline late, it was not running and may have missed a response.
+     */
+    public String remoteTimeoutSuffix() {
+        long lateSeconds = Duration.ofNanos(-remainingNanos()).toSeconds();
+        return lateSeconds < 1
+                ? timeoutSuffix()
+                : " (gave up after "
+                        + timeoutText()
+                        + "; the client itself was paused or busy until "
+                        + lateSeconds
+                        + " s after the deadline)";
+    }
+}

@@ -1,0 +1,427 @@
+package io.flaredb.client.internal.routing;
+
+import com.google.common.net.HostAndPort;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.pd.PlacementClient;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.client.internal.retry.SingleFlight;
+import io.flaredb.client.internal.spi.KvMessageMapper;
+import io.flaredb.client.internal.transport.Addresses;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.meta.Store;
+import io.flaredb.proto.pd.RegionRoute;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Chooses the store for each request, and updates the cached routes from the stores' responses.
+ * Thread-safe.
+ *
+ * <p>A cached route is used without contacting the placement driver. If its store does not respond,
+ * or is not the leader and names no other leader, the next attempt goes to the next replica.
+ * Eventually a replica becomes the leader or redirects to it. Meanwhile the route is refreshed in
+ * the background, because regions and addresses may also have changed. The leader that the
+ * placement driver reports is ignored while its store is suspect, or if it is known not to be the
+ * leader in that term.
+ */
+public final class RegionLocator {
+    /** The timeout for one request to the placement driver. */
+    private static final Duration LOOKUP_TIMEOUT = Duration.ofSeconds(1);
+
+    private static final long REFRESH_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
+
+    private final PlacementClient placement;
+    private final StoreHealth health;
+    private final StaleLeaderFilter leaderFilter = new StaleLeaderFilter();
+    private final RegionCache cache = new RegionCache();
+    private final Map<Long, HostAndPort> stores = new ConcurrentHashMap<>();
+
+    /**
+     * The parse error by store ID, for addresses that were registered before they were validated.
+     */
+    private final Map<Long, String> addressErrors = new ConcurrentHashMap<>();
+
+    private final AtomicInteger roundRobin = new AtomicInteger();
+    private final AtomicLong refreshedNanos =
+            new AtomicLong(System.nanoTime() - REFRESH_INTERVAL_NANOS);
+
+    // One lookup at a time for all keys, because thousands of operations miss the cache together
+    // when a region moves.
+    private final SingleFlight<Route> lookups = new SingleFlight<>();
+
+    private final AtomicBoolean prefetching =
+            new AtomicBoolean(); // whether a prefetch is in flight
+
+    /** The permanent failure of the last lookup, or null if there was none. */
+    private volatile @Nullable RuntimeException lookupFailure;
+
+    public RegionLocator(PlacementClient placement, StoreHealth health) {
+        this.placement = placement;
+        this.health = health;
+    }
+
+    /** Returns the cached route for a key, or null if there is none. */
+    public @Nullable Route cachedRoute(Bytes key) {
+        Route route = cache.find(key);
+        return route == null ? null : preferred(route);
+    }
+
+    /**
+     * Returns the route that {@link #find} would return immediately, or null if it needs a lookup
+     * or would fail.
+     */
+    public @Nullable Route findCached(Bytes key) {
+        Route route = cachedRoute(key);
+        return route != null && permanentFailure(route) == null ? route : null;
+    }
+
+    /**
+     * Makes one attempt to find the route for a key. Transient failures are {@link
+     * RetryableException}s.
+     */
+    public CompletableFuture<Route> find(Bytes key, Deadline deadline) {
+        Route route = cachedRoute(key);
+        return route == null ? lookUp(key, deadline) : checkUsable(route);
+    }
+
+    /**
+     * Makes one attempt to find the route of a region. Transient failures are {@link
+     * RetryableException}s.
+     */
+    public CompletableFuture<Route> findRegion(long regionId, Deadline deadline) {
+        Route route = cache.ofRegion(regionId);
+        return route == null
+                ? placement
+                        .routeOfRegion(regionId, lookupDeadline(deadline))
+                        .thenApply(this::cacheRoute)
+                : checkUsable(preferred(route));
+    }
+
+    /** Accepts even a route to a suspect store, unless the last lookup failed permanently. */
+    private CompletableFuture<Route> checkUsable(Route route) {
+        RuntimeException failure = permanentFailure(route);
+        return failure != null
+                ? CompletableFuture.failedFuture(failure)
+                : CompletableFuture.completedFuture(route);
+    }
+
+    private @Nullable RuntimeException permanentFailure(Route route) {
+        RuntimeException failure = lookupFailure;
+        return failure != null && isSuspect(route) ? failure : null;
+    }
+
+    /** Chooses a replica for a stale read in round-robin order, skipping suspect stores. */
+    public Route anyReplica(Route route) {
+        List<Peer> peers = route.region().getPeersList();
+        int offset = roundRobin.getAndIncrement();
+        Route chosen = route;
+        for (int i = 0; i < peers.size(); i++) {
+            Peer peer = peers.get(Math.floorMod(offset + i, peers.size()));
+            HostAndPort address = stores.get(peer.getStoreId());
+            if (address != null && !health.isSuspect(peer.getStoreId(), route.regionId())) {
+                chosen = route.at(peer.getStoreId(), address);
+                break;
+            }
+        }
+        return chosen.forStaleRead();
+    }
+
+    /** Makes one attempt to find the route to a specific replica, which need not be the leader. */
+    public CompletableFuture<Route> replica(Region region, long storeId, Deadline deadline) {
+        HostAndPort address = stores.get(storeId);
+        if (address != null) {
+            return CompletableFuture.completedFuture(route(region, storeId, address));
+        }
+        return placement
+                .routeOfRegion(region.getId(), lookupDeadline(deadline))
+                .thenApply(response -> {
+                    cacheAddresses(response);
+                    HostAndPort found = stores.get(storeId);
+                    if (found == null) {
+                        throw addressUnknown(storeId);
+                    }
+                    return route(region, storeId, found);
+                });
+    }
+
+    private CompletableFuture<Route> lookUp(Bytes key, Deadline deadline) {
+        return lookups.join(
+                        () ->
+                                placement
+                                        .route(key, lookupDeadline(deadline))
+                                        .thenCompose(
+                                                response -> cacheAndPrefetch(response, deadline))
+                                        .whenComplete(this::onLookupComplete),
+                        deadline,
+                        placement::describeTimeout)
+                .thenCompose(found ->
+                        found.range().contains(key)
+                                ? CompletableFuture.completedFuture(found)
+                                : find(key, deadline)); // the shared lookup was for another region
+    }
+
+    /**
+     * Caches a route and prefetches further routes, which many operations may be about to need. The
+     * first lookup waits for a prefetch from the start of the key space. A later cache miss
+     * prefetches the following regions in the background.
+     */
+    private CompletableFuture<Route> cacheAndPrefetch(RegionRoute response, Deadline deadline) {
+        boolean isFirst = cache.isEmpty();
+        boolean wasMissing =
+                cache.find(KvMessageMapper.toBytes(response.getRegion().getStartKey())) == null;
+        Route found = cacheRoute(response);
+        Bytes end = found.range().endExclusive();
+        boolean shouldPrefetch =
+                isFirst
+                        ? !found.range().equals(KeyRange.ALL)
+                        : wasMissing && !end.isEmpty() && cache.find(end) == null;
+        if (!shouldPrefetch || !prefetching.compareAndSet(false, true)) {
+            return CompletableFuture.completedFuture(found);
+        }
+        CompletableFuture<Route> prefetch =
+                placement
+                        .routesFrom(
+                                isFirst ? Bytes.EMPTY : end,
+                                isFirst ? lookupDeadline(deadline) : Deadline.after(LOOKUP_TIMEOUT))
+                        .handle((others, failure) -> {
+                            prefetching.set(false);
+                            if (failure == null) {
+                                cache.putAll(others.stream().flatMap(this::routeIfKnown).toList());
+                            }
+                            return found;
+                        });
+        return isFirst ? prefetch : CompletableFuture.completedFuture(found);
+    }
+
+    private Stream<Route> routeIfKnown(RegionRoute response) {
+        try {
+            return Stream.of(route(response));
+        } catch (RetryableException e) {
+            // an operation that needs this route will look it up and get the error
+            return Stream.empty();
+        }
+    }
+
+    private void onLookupComplete(@Nullable Route found, @Nullable Throwable error) {
+        Throwable cause = error == null ? null : Futures.unwrap(error);
+        // A denial is not kept, because it ends when the token is replaced.
+        lookupFailure =
+                cause instanceof RuntimeException permanent
+                                && !(cause instanceof RetryableException)
+                                && !(cause instanceof AccessDeniedException)
+                        ? permanent
+                        : null;
+    }
+
+    private static Deadline lookupDeadline(Deadline deadline) {
+        Duration remaining = Duration.ofNanos(Math.max(0, deadline.remainingNanos()));
+        return remaining.compareTo(LOOKUP_TIMEOUT) < 0 ? deadline : Deadline.after(LOOKUP_TIMEOUT);
+    }
+
+    /** Reloads a route from the placement driver in the background. */
+    public void refresh(Route route) {
+        long now = System.nanoTime();
+        long previous = refreshedNanos.get();
+        if (now - previous < REFRESH_INTERVAL_NANOS
+                || !refreshedNanos.compareAndSet(previous, now)) {
+            return; // rate-limited, because many operations fail together
+        }
+        lookupFailure = null; // the new lookup supersedes it
+        lookUp(route.range().startInclusive(), Deadline.after(LOOKUP_TIMEOUT))
+                .exceptionally(ignored -> route);
+    }
+
+    private Route cacheRoute(RegionRoute response) {
+        Route route = route(response);
+        cache.put(route);
+        return route;
+    }
+
+    private Route route(RegionRoute response) {
+        cacheAddresses(response);
+        Region region = response.getRegion();
+        if (region.getPeersCount() == 0) {
+            throw new RetryableException(
+                    "region " + Long.toUnsignedString(region.getId()) + " has no peers");
+        }
+        long leader = leader(response);
+        HostAndPort address = stores.get(leader);
+        return address != null
+                ? preferred(route(region, leader, address))
+                : firstPeer(region, leader);
+    }
+
+    /** Returns the store to try first: the reported leader, unless it is stale or suspect. */
+    private long leader(RegionRoute response) {
+        Region region = response.getRegion();
+        long reported = response.hasLeader() ? response.getLeader().getStoreId() : 0;
+        if (reported != 0
+                && leaderFilter.accept(region.getId(), reported, response.getTerm())
+                && !health.isSuspect(reported, region.getId())) {
+            return reported;
+        }
+        Route previous = cache.ofRegion(region.getId());
+        if (previous != null && previous.isPeer(region) && !isSuspect(previous)) {
+            return previous.storeId();
+        }
+        return reported != 0 ? reported : region.getPeers(0).getStoreId();
+    }
+
+    /**
+     * Falls back to another peer if the leader has no address, for example because it is still
+     * starting.
+     */
+    private Route firstPeer(Region region, long leader) {
+        for (Peer peer : region.getPeersList()) {
+            HostAndPort address = stores.get(peer.getStoreId());
+            if (address != null) {
+                return preferred(route(region, peer.getStoreId(), address));
+            }
+        }
+        throw addressUnknown(leader);
+    }
+
+    private Route route(Region region, long storeId, HostAndPort address) {
+        return Route.of(placement.cachedClusterId(), region, storeId, address);
+    }
+
+    private RetryableException addressUnknown(long storeId) {
+        String store = "store " + Long.toUnsignedString(storeId);
+        String addressError = addressErrors.get(storeId);
+        return new RetryableException(
+                addressError == null
+                        ? "the address of " + store + " is not known to the " + placement.name()
+                        : placement.name()
+                                + " returned an invalid address for "
+                                + store
+                                + ": "
+                                + addressError);
+    }
+
+    private void cacheAddresses(RegionRoute response) {
+        for (Store store : response.getStoresList()) {
+            if (store.getAddress().isEmpty()) {
+                // The store is embedded, or another store now uses its address.
+                stores.remove(store.getId());
+                addressErrors.remove(store.getId());
+            } else {
+                cacheAddress(store.getId(), store.getAddress());
+            }
+        }
+    }
+
+    private void cacheAddress(long storeId, String address) {
+        try {
+            stores.put(storeId, Addresses.parse(address));
+            addressErrors.remove(storeId);
+        } catch (InvalidRequestException malformed) { // the other stores remain usable
+            stores.remove(storeId);
+            addressErrors.put(storeId, malformed.getMessage());
+        }
+    }
+
+    private boolean isSuspect(Route route) {
+        return health.isSuspect(route.storeId(), route.regionId());
+    }
+
+    /** Returns the route or, if its store is suspect, the route to the next healthy replica. */
+    private Route preferred(Route route) {
+        return isSuspect(route) ? next(route, false) : route;
+    }
+
+    /**
+     * Returns the route to the next healthy replica in the peer list, or the same route if there is
+     * none.
+     *
+     * @param allowSuspect whether to fall back to a suspect replica
+     */
+    private Route next(Route route, boolean allowSuspect) {
+        List<Peer> peers = route.region().getPeersList();
+        int index = 0;
+        while (index < peers.size() && peers.get(index).getStoreId() != route.storeId()) {
+            index++;
+        }
+        @Nullable Route suspect = null;
+        for (int i = 1; i <= peers.size(); i++) {
+            long storeId = peers.get((index + i) % peers.size()).getStoreId();
+            HostAndPort address = stores.get(storeId);
+            if (address != null && storeId != route.storeId()) {
+                Route other = route.at(storeId, address);
+                if (!isSuspect(other)) {
+                    return other;
+                }
+                suspect = suspect == null ? other : suspect;
+            }
+        }
+        return allowSuspect && suspect != null ? suspect : route;
+    }
+
+    /** Moves to the next replica because the store did not respond or does not know the leader. */
+    public void switchReplica(Route route) {
+        leaderFilter.markStale(route.regionId(), route.storeId());
+        cache.replace(route, next(route, isSuspect(route)));
+        refresh(route);
+    }
+
+    /** Evicts an incorrect route. */
+    public void invalidate(Route route) {
+        cache.remove(route);
+    }
+
+    /**
+     * Handles a NotLeader error.
+     *
+     * @param storeId the store of the reported leader, or 0 if it is unknown
+     * @return whether to retry at that store immediately
+     */
+    public boolean onNotLeader(Route route, long storeId) {
+        HostAndPort address = stores.get(storeId); // null for 0
+        if (address == null
+                || storeId == route.storeId()
+                || health.isSuspect(storeId, route.regionId())) {
+            switchReplica(route);
+            return false;
+        }
+        leaderFilter.markStale(route.regionId(), route.storeId());
+        cache.replace(route, route.at(storeId, address));
+        return true;
+    }
+
+    /**
+     * Handles an EpochNotMatch error by caching the store's current regions.
+     *
+     * @return whether they included newer metadata
+     */
+    public boolean onEpochNotMatch(Route requested, List<Region> current) {
+        boolean updated = false;
+        for (Region region : current) {
+            // The store leads these regions or can redirect, unless it only served a stale read.
+            Route previous = requested.isStaleRead() ? cache.ofRegion(region.getId()) : null;
+            Route target = previous == null ? requested : previous;
+            Route route = route(region, target.storeId(), target.address());
+            if (!requested.isNewerThan(route) && !requested.isSameAs(route)) {
+                cache.put(route);
+                updated = true;
+            }
+        }
+        if (!updated) {
+            refresh(requested);
+        }
+        return updated;
+    }
+}

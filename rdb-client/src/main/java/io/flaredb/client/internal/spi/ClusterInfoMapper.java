@@ -1,0 +1,125 @@
+package io.flaredb.client.internal.spi;
+
+import com.google.protobuf.ByteString;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.ServerVersion;
+import io.flaredb.client.admin.StoreInfo;
+import io.flaredb.proto.meta.NodeVersion;
+import io.flaredb.proto.meta.Peer;
+import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.RegionHealth;
+import io.flaredb.proto.pd.RegionRoute;
+import io.flaredb.proto.pd.StoreLifecycle;
+import io.flaredb.proto.pd.StoreState;
+import io.flaredb.proto.pd.StoreStats;
+import io.flaredb.proto.pd.StoreStatus;
+import java.time.Instant;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.TreeMap;
+
+/** Converts the placement driver's protobuf messages into the records of the API. */
+public final class ClusterInfoMapper {
+    private ClusterInfoMapper() {}
+
+    public static StoreInfo store(StoreStatus status) {
+        long heartbeatMs = status.getLastHeartbeatMs();
+        return new StoreInfo(
+                status.getStore().getId(),
+                status.getStore().getAddress(),
+                state(status.getState()),
+                heartbeatMs == 0
+                        ? Optional.empty()
+                        : Optional.of(Instant.ofEpochMilli(heartbeatMs)),
+                status.hasStats() ? Optional.of(stats(status.getStats())) : Optional.empty(),
+                status.getReplacedBy() == 0
+                        ? OptionalLong.empty()
+                        : OptionalLong.of(status.getReplacedBy()),
+                lifecycle(status.getLifecycle()),
+                Collections.unmodifiableMap(new TreeMap<>(status.getLabelsMap())),
+                version(status.getVersion()));
+    }
+
+    public static ServerVersion version(NodeVersion version) {
+        return new ServerVersion(
+                version.getSoftware(), Math.max(1, version.getMaxClusterVersion()));
+    }
+
+    private static StoreInfo.Lifecycle lifecycle(StoreLifecycle lifecycle) {
+        return switch (lifecycle) {
+            case STORE_LIFECYCLE_ACTIVE -> StoreInfo.Lifecycle.ACTIVE;
+            case STORE_LIFECYCLE_DECOMMISSIONING -> StoreInfo.Lifecycle.DECOMMISSIONING;
+            case STORE_LIFECYCLE_DECOMMISSIONED -> StoreInfo.Lifecycle.DECOMMISSIONED;
+            case UNRECOGNIZED -> StoreInfo.Lifecycle.UNKNOWN;
+        };
+    }
+
+    private static StoreInfo.State state(StoreState state) {
+        return switch (state) {
+            case STORE_STATE_UP -> StoreInfo.State.UP;
+            case STORE_STATE_DISCONNECTED -> StoreInfo.State.DISCONNECTED;
+            case STORE_STATE_DOWN -> StoreInfo.State.DOWN;
+            case STORE_STATE_UNSPECIFIED, UNRECOGNIZED -> StoreInfo.State.UNKNOWN;
+        };
+    }
+
+    private static StoreInfo.Stats stats(StoreStats stats) {
+        return new StoreInfo.Stats(
+                stats.getCapacityBytes(),
+                stats.getAvailableBytes(),
+                stats.getUsedBytes(),
+                stats.getRegionCount(),
+                stats.getWritable(),
+                stats.getImpairment());
+    }
+
+    public static RegionInfo region(RegionRoute route) {
+        Region region = route.getRegion();
+        return new RegionInfo(
+                region.getId(),
+                new KeyRange(bytes(region.getStartKey()), bytes(region.getEndKey())),
+                new RegionInfo.Epoch(
+                        region.getEpoch().getConfVersion(), region.getEpoch().getVersion()),
+                region.getPeersList().stream().map(Peer::getStoreId).toList(),
+                route.hasLeader()
+                        ? OptionalLong.of(route.getLeader().getStoreId())
+                        : OptionalLong.empty(),
+                route.getTerm(),
+                route.getApproximateSizeBytes(),
+                route.getAppliedIndex(),
+                health(route.getHealth()),
+                route.getProblem());
+    }
+
+    private static RegionInfo.Health health(RegionHealth health) {
+        return switch (health) {
+            case REGION_HEALTH_HEALTHY -> RegionInfo.Health.HEALTHY;
+            case REGION_HEALTH_UNDER_REPLICATED -> RegionInfo.Health.UNDER_REPLICATED;
+            case REGION_HEALTH_UNAVAILABLE -> RegionInfo.Health.UNAVAILABLE;
+            case REGION_HEALTH_UNSPECIFIED, UNRECOGNIZED -> RegionInfo.Health.UNKNOWN;
+        };
+    }
+
+    private static Bytes bytes(ByteString key) {
+        return Bytes.wrap(key.toByteArray());
+    }
+
+    /**
+     * Returns the store with this ID.
+     *
+     * @throws InvalidRequestException if there is none
+     */
+    public static StoreInfo requireStore(List<StoreInfo> stores, long storeId) {
+        return stores.stream()
+                .filter(store -> store.id() == storeId)
+                .findFirst()
+                .orElseThrow(() ->
+                        new InvalidRequestException(
+                                "store " + Long.toUnsignedString(storeId) + " does not exist"));
+    }
+}

@@ -1,0 +1,86 @@
+package io.flaredb.client.internal.spi;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.UnsafeByteOperations;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.Expiry;
+import io.flaredb.client.LeaseEndedException;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.lease.LeaseId;
+import io.flaredb.proto.kv.ExpiryChange;
+import io.flaredb.proto.kv.LeaseGrantResponse;
+import io.flaredb.proto.kv.NoExpiry;
+import java.time.Duration;
+import java.util.Optional;
+
+/** Converts TTLs and lease IDs between the types of the API and protobuf fields. */
+public final class ExpiryMapper {
+    private static final Duration MAX_DURATION = Duration.ofMillis(Long.MAX_VALUE);
+    private static final Duration MIN_DURATION = MAX_DURATION.negated();
+    private static final long NANOS_PER_MILLI = 1_000_000;
+
+    private ExpiryMapper() {}
+
+    /** Returns whether a request must carry the expiry. An absent field keeps the key's expiry. */
+    public static boolean isChange(Expiry expiry) {
+        return !(expiry instanceof Expiry.Keep);
+    }
+
+    /** Converts an expiry for which {@link #isChange} is true. */
+    public static ExpiryChange toProto(Expiry expiry) {
+        ExpiryChange.Builder change = ExpiryChange.newBuilder();
+        if (expiry instanceof Expiry.After after) {
+            change.setTtlMs(toMillis(after.ttl()));
+        } else if (expiry instanceof Expiry.WithLease lease) {
+            change.setLeaseId(toProto(lease.id()));
+        } else {
+            change.setNone(NoExpiry.getDefaultInstance());
+        }
+        return change.build();
+    }
+
+    public static ByteString toProto(LeaseId id) {
+        return UnsafeByteOperations.unsafeWrap(id.bytes().unsafeArray());
+    }
+
+    /** Rounds a TTL up, because expiry must not be early. Saturates instead of overflowing. */
+    public static long toMillis(Duration ttl) {
+        if (ttl.compareTo(MAX_DURATION) >= 0) {
+            return Long.MAX_VALUE;
+        }
+        return ttl.compareTo(MIN_DURATION) <= 0
+                ? Long.MIN_VALUE
+                : ttl.plusNanos(ttl.isNegative() ? 0 : NANOS_PER_MILLI - 1).toMillis();
+    }
+
+    static Optional<Duration> toTtl(boolean present, long ttlMs) {
+        return present ? Optional.of(Duration.ofMillis(ttlMs)) : Optional.empty();
+    }
+
+    static Optional<LeaseId> toLease(ByteString id) {
+        return id.isEmpty() ? Optional.empty() : Optional.of(toLeaseId(id));
+    }
+
+    public static LeaseId toLeaseId(ByteString id) {
+        return new LeaseId(Bytes.wrap(id.toByteArray()));
+    }
+
+    /** Converts the result of a grant that was resolved or has arrived after the deadline. */
+    public static WriteOutcome toOutcome(LeaseGrantResponse response) {
+        return response.hasLeaseId()
+                ? new WriteOutcome.LeaseGranted(toLeaseId(response.getLeaseId()))
+                : new WriteOutcome.NotApplied();
+    }
+
+    /** Returns the failure of a request for an ended lease. */
+    public static LeaseEndedException leaseEnded(LeaseId id) {
+        return new LeaseEndedException(
+                "lease " + id + " has ended or never existed; grant a new lease");
+    }
+
+    /** Returns the failure of a write that attaches a key to an ended lease. */
+    static LeaseEndedException cannotAttach() {
+        return new LeaseEndedException(
+                "nothing was written because the lease has ended or never existed; grant a new lease");
+    }
+}

@@ -1,0 +1,65 @@
+package io.flaredb.client.internal.spi;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.proto.kv.KvMethod;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Sends a key-value request to the region that contains a key, and retries it until the deadline.
+ * Implementations contain no code for individual operations.
+ *
+ * <p>Methods neither block nor throw. A future fails with a {@link FlareDbException}, or with the
+ * exception that one of the caller's functions threw. Futures may complete on any thread, so
+ * dependent stages must not block. Implementations are thread-safe.
+ */
+public interface KvSender {
+    /** Returns a sender for callers that wait for each result. It may read on their thread. */
+    default KvSender forBlockingCallers() {
+        return this;
+    }
+
+    /** Returns a sender whose reads may be served by any replica. */
+    default KvSender stale() {
+        return this;
+    }
+
+    /**
+     * Completes when every store is known to support TTLs and leases, and fails if the cluster
+     * version is too low. A store of an older release would ignore the expiry of a write.
+     *
+     * @param key the key that the caller is about to write
+     */
+    default CompletableFuture<Void> requireExpirySupport(Bytes key, Deadline deadline) {
+        return CompletableFuture.completedFuture(null);
+    }
+
+    /** Finds the region that contains a key. The empty key belongs to the first region. */
+    CompletableFuture<RegionRef> locate(Bytes key, Deadline deadline);
+
+    /**
+     * Reads from the region that contains a key. Attempts may overlap and may see different region
+     * boundaries, so neither function may have side effects.
+     *
+     * @param request builds the request of one attempt
+     * @param result maps a successful response, given the region for which its request was built
+     */
+    <Q, R, T> CompletableFuture<T> read(
+            KvMethod<Q, R> method,
+            Bytes key,
+            Function<RegionRef, Q> request,
+            BiFunction<RegionRef, R, T> result,
+            Deadline deadline);
+
+    /**
+     * Applies a write at most once. If no response arrives and the write may have been applied, it
+     * fails with {@link OutcomeUnknownException}.
+     */
+    <Q, R, T extends @Nullable Object> CompletableFuture<T> write(
+            KvWrite<Q, R, T> write, Deadline deadline);
+}

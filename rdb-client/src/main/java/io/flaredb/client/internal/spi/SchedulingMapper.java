@@ -1,0 +1,59 @@
+package io.flaredb.client.internal.spi;
+
+import io.flaredb.client.admin.ClusterSettings;
+import io.flaredb.client.admin.SchedulerInfo;
+import io.flaredb.client.admin.SchedulerInfo.Action;
+import io.flaredb.client.admin.SchedulerInfo.StepInfo;
+import io.flaredb.proto.pd.GetConfigResponse;
+import io.flaredb.proto.pd.ListSchedulersResponse;
+import io.flaredb.proto.pd.ScheduledStep;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+
+/** Converts the placement driver's settings and schedulers into the records of the API. */
+public final class SchedulingMapper {
+    private SchedulingMapper() {}
+
+    public static ClusterSettings settings(GetConfigResponse response) {
+        return new ClusterSettings(
+                response.getConfig().getReplicas(),
+                response.getConfig().getPdMembers(),
+                Duration.ofMillis(response.getMaxStoreDownTimeMs()),
+                Math.max(1, response.getClusterVersion()));
+    }
+
+    public static List<SchedulerInfo> schedulers(ListSchedulersResponse response) {
+        return response.getSchedulersList().stream()
+                .map(scheduler ->
+                        new SchedulerInfo(
+                                scheduler.getName(),
+                                scheduler.getPaused(),
+                                scheduler.getStepsList().stream()
+                                        .map(SchedulingMapper::step)
+                                        .toList()))
+                .toList();
+    }
+
+    private static StepInfo step(ScheduledStep step) {
+        return new StepInfo(
+                step.getRegionId(),
+                switch (step.getKind()) {
+                    case STEP_KIND_ADD_REPLICA -> Action.ADD_REPLICA;
+                    case STEP_KIND_MOVE_REPLICA -> Action.MOVE_REPLICA;
+                    case STEP_KIND_REMOVE_REPLICA -> Action.REMOVE_REPLICA;
+                    case STEP_KIND_TRANSFER_LEADER -> Action.TRANSFER_LEADER;
+                    case STEP_KIND_UNSPECIFIED, UNRECOGNIZED -> Action.UNKNOWN;
+                },
+                storeId(step.getSourceStoreId()),
+                storeId(step.getTargetStoreId()),
+                Instant.ofEpochMilli(step.getCreatedMs()),
+                Optional.of(step.getLastError()).filter(error -> !error.isEmpty()));
+    }
+
+    private static OptionalLong storeId(long id) {
+        return id == 0 ? OptionalLong.empty() : OptionalLong.of(id);
+    }
+}

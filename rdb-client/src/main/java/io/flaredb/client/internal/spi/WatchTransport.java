@@ -1,0 +1,40 @@
+package io.flaredb.client.internal.spi;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.proto.kv.WatchRegionRequest;
+import io.flaredb.proto.kv.WatchRegionResponse;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+
+/** Opens watch streams to the leaders of regions. The rules of {@link Backend} apply. */
+public interface WatchTransport {
+    /**
+     * Opens a stream to the region that contains a key. Retries until a first response without a
+     * region error arrives or the deadline expires.
+     *
+     * @param request builds the request of each attempt
+     */
+    CompletableFuture<RegionStream> open(
+            Bytes key, Function<RegionRef, WatchRegionRequest> request, Deadline deadline);
+
+    /** An open stream, which receives responses only as fast as they are requested. */
+    interface RegionStream {
+        /** Returns the region that accepted the request. */
+        RegionRef region();
+
+        WatchRegionResponse firstResponse();
+
+        /**
+         * Requests the next response, which has no region error. The previous future must be
+         * complete. The future fails with a {@link RetryableException} if a new stream may succeed,
+         * and otherwise with a {@link FlareDbException}.
+         */
+        CompletableFuture<WatchRegionResponse> next();
+
+        /** Releases the stream. Must also be called after the stream has ended. Idempotent. */
+        void cancel();
+    }
+}

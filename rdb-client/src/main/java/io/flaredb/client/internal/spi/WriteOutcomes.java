@@ -1,0 +1,72 @@
+package io.flaredb.client.internal.spi;
+
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.CasResult;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.OutcomeUnknownException;
+import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.WriteOutcome;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.retry.RetryableException;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Derives the {@link WriteOutcome} of a write from its future. */
+public final class WriteOutcomes {
+    private WriteOutcomes() {}
+
+    /** Returns the outcome of a successful write that has no result. */
+    public static WriteOutcome written(@Nullable Void unused) {
+        return new WriteOutcome.Written();
+    }
+
+    /** Returns the outcome of a successful write that gave its key this version. */
+    public static WriteOutcome swapped(long version) {
+        return new WriteOutcome.Swap(new CasResult.Swapped(version));
+    }
+
+    /**
+     * Waits for a write and resolves it if it ends with an unknown outcome.
+     *
+     * @param outcome converts the result of a successful write
+     * @return a future that can fail only with {@link OutcomeUnknownException}
+     */
+    public static <T extends @Nullable Object> CompletableFuture<WriteOutcome> of(
+            CompletableFuture<T> write, Function<? super T, WriteOutcome> outcome) {
+        return of(write, outcome, unknown -> unknown.resolveAsync(Runnable::run));
+    }
+
+    /**
+     * Like {@link #of(CompletableFuture, Function)}, with custom handling of an unknown outcome.
+     */
+    public static <T extends @Nullable Object> CompletableFuture<WriteOutcome> of(
+            CompletableFuture<T> write,
+            Function<? super T, WriteOutcome> outcome,
+            Function<OutcomeUnknownException, CompletableFuture<WriteOutcome>> onUnknown) {
+        return write.handle((result, error) ->
+                        error == null
+                                ? CompletableFuture.completedFuture(outcome.apply(result))
+                                : ofFailure(Futures.unwrap(error), onUnknown))
+                .thenCompose(Function.identity());
+    }
+
+    private static CompletableFuture<WriteOutcome> ofFailure(
+            Throwable failure,
+            Function<OutcomeUnknownException, CompletableFuture<WriteOutcome>> onUnknown) {
+        if (failure instanceof OutcomeUnknownException unknown) {
+            return onUnknown.apply(unknown);
+        }
+        if (failure instanceof InvalidRequestException
+                || failure instanceof RequestRejectedException
+                || failure instanceof AccessDeniedException
+                || failure instanceof UnavailableException
+                || failure instanceof RetryableException) {
+            return CompletableFuture.completedFuture(new WriteOutcome.NotApplied());
+        }
+        return CompletableFuture.failedFuture(
+                new OutcomeUnknownException(
+                        "the outcome of the write is unknown: " + failure.getMessage(), failure));
+    }
+}

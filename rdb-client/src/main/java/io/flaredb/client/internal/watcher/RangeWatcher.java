@@ -1,0 +1,494 @@
+package io.flaredb.client.internal.watcher;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.AccessDeniedException;
+import io.flaredb.client.FlareDbException;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.UnavailableException;
+import io.flaredb.client.internal.concurrent.Futures;
+import io.flaredb.client.internal.cursor.CursorState;
+import io.flaredb.client.internal.cursor.SubrangeState;
+import io.flaredb.client.internal.retry.Backoff;
+import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.client.internal.retry.RetryableException;
+import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.client.internal.spi.WatchTransport;
+import io.flaredb.client.internal.spi.WatchTransport.RegionStream;
+import io.flaredb.client.internal.transport.ErrorClassifier;
+import io.flaredb.client.watch.Watch;
+import io.flaredb.client.watch.WatchCursor;
+import io.flaredb.client.watch.WatchEvent;
+import io.flaredb.client.watch.WatchListener;
+import io.flaredb.client.watch.WatchOptions;
+import io.flaredb.proto.kv.WatchRegionResponse;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Queue;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Runs one watch: keeps a stream open to each region of the range, and delivers the events of all
+ * streams to a listener. Thread-safe.
+ *
+ * <p>All work runs as tasks of one serial queue. The next task starts only after the listener has
+ * received the events of the previous task, and each subrange has at most one task in the queue. A
+ * slow listener therefore stops the streams, and a stream always resumes after the last delivered
+ * event.
+ */
+public final class RangeWatcher implements Watch {
+    /** The duration of one round of attempts to reopen a stream. Rounds repeat without a limit. */
+    private static final Duration RECONNECT_ROUND = Duration.ofSeconds(30);
+
+    /**
+     * How long an established watch retries after a failure other than an outage or a store's limit
+     * on watches.
+     */
+    private static final Duration REJECTION_TIMEOUT = Duration.ofMinutes(1);
+
+    private static final long MIN_BACKOFF_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
+    private static final long MAX_BACKOFF_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** After this many steps, a watcher yields its thread if other watchers are waiting. */
+    private static final int STEPS_BEFORE_YIELD = 64;
+
+    private final WatchManager manager;
+    private final WatchTransport transport;
+    private final KeyRange range;
+    private final WatchOptions options;
+    private final WatchListener listener;
+    private final @Nullable WatchConsumer consumer; // the listener, if it is a consumer
+
+    private final CompletableFuture<Watch> established = new CompletableFuture<>();
+    private final Set<RegionStream> streams = ConcurrentHashMap.newKeySet();
+    private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
+    private final AtomicInteger wakeups = new AtomicInteger(); // positive while a thread runs
+    private final AtomicBoolean ended = new AtomicBoolean();
+    private volatile @Nullable Throwable unreportedFailure;
+    private volatile @Nullable WatchCursor cursor; // null until the watch is established
+
+    // Only tasks use the following fields.
+    private final Queue<WatchEvent> undelivered = new ArrayDeque<>();
+    private final List<Runnable> afterEstablishment = new ArrayList<>();
+    private @Nullable WatchProgress progress;
+    private boolean progressChanged;
+    private int unopenedSubranges;
+    private int disconnectedSubranges;
+
+    RangeWatcher(
+            WatchManager manager,
+            WatchTransport transport,
+            KeyRange range,
+            WatchOptions options,
+            WatchListener listener) {
+        this.manager = manager;
+        this.transport = transport;
+        this.range = Objects.requireNonNull(range, "range");
+        this.options = Objects.requireNonNull(options, "options");
+        this.listener = Objects.requireNonNull(listener, "listener");
+        this.consumer = listener instanceof WatchConsumer paced ? paced : null;
+    }
+
+    /**
+     * Starts the watch. Call it once.
+     *
+     * @return a future that completes when every region has accepted the watch, before the first
+     *     callback. If it fails, the listener receives no callback.
+     */
+    public CompletableFuture<Watch> start(Deadline deadline) {
+        manager.register(this);
+        if (ended.get()) {
+            manager.unregister(this);
+        }
+        submit(() -> {
+            checkRange();
+            then(manager.backend().clusterId(deadline), id -> begin(id, deadline), this::fail);
+        });
+        return established;
+    }
+
+    private void checkRange() {
+        if (range.isEmpty()) {
+            throw new InvalidRequestException(
+                    "cannot watch " + describe(range) + ": the start must be less than the end");
+        }
+        WatchCursor from = options.cursor();
+        if (from != null && !from.state().range().equals(range)) {
+            throw new InvalidRequestException(
+                    "the cursor belongs to a watch of %s, not of %s; watch the same range, or start without a cursor"
+                            .formatted(describe(from.state().range()), describe(range)));
+        }
+    }
+
+    private static String describe(KeyRange range) {
+        Bytes start = range.startInclusive();
+        Bytes end = range.endExclusive();
+        return end.equals(start.next())
+                ? "the key " + start
+                : "the keys from %s to %s"
+                        .formatted(
+                                start.isEmpty() ? "the start" : start,
+                                end.isEmpty() ? "the end" : end);
+    }
+
+    private void begin(long clusterId, Deadline deadline) {
+        WatchCursor from = options.cursor();
+        boolean scan = options.initialState();
+        CursorState start =
+                from != null
+                        ? from.state()
+                        : new CursorState(
+                                clusterId, scan, List.of(SubrangeState.unpositioned(range, scan)));
+        if (start.clusterId() != clusterId) {
+            throw new InvalidRequestException(
+                    "the cursor belongs to another cluster (%s; this is cluster %s); start without a cursor"
+                            .formatted(
+                                    Long.toUnsignedString(start.clusterId()),
+                                    Long.toUnsignedString(clusterId)));
+        }
+        progress = new WatchProgress(start, undelivered::add);
+        for (SubrangeState subrange : start.subranges()) {
+            new Subrange(subrange.range().startInclusive(), from != null).connect(deadline);
+        }
+    }
+
+    private WatchProgress progress() {
+        return Objects.requireNonNull(progress);
+    }
+
+    private boolean isEstablished() {
+        return cursor != null;
+    }
+
+    private void establish() {
+        cursor = progress().cursor();
+        progressChanged = true;
+        established.complete(this);
+        tasks.addAll(afterEstablishment);
+        afterEstablishment.clear();
+    }
+
+    /** The stream of the keys that one region serves. Only tasks use it. */
+    private final class Subrange {
+        private final Bytes start;
+        private final boolean fromCursor;
+        private boolean opened; // at least once
+        private boolean disconnected;
+        private @Nullable Backoff backoff; // null while the stream works
+        private @Nullable Deadline rejectionDeadline;
+
+        Subrange(Bytes start, boolean fromCursor) {
+            this.start = start;
+            this.fromCursor = fromCursor;
+            unopenedSubranges++;
+        }
+
+        /** Splits the subrange first, so that the streams of all regions open in parallel. */
+        void connect(Deadline deadline) {
+            then(
+                    manager.backend().kv().locate(start, deadline),
+                    region -> {
+                        requireRegionBoundary(region);
+                        splitAtEndOf(region, deadline);
+                        open(deadline);
+                    },
+                    this::onFailure);
+        }
+
+        /**
+         * Prevents a forged cursor from opening many streams to one region. Regions do not merge,
+         * so each boundary of a genuine cursor is still the boundary of a region.
+         */
+        private void requireRegionBoundary(RegionRef region) {
+            if (fromCursor
+                    && !opened
+                    && !start.equals(range.startInclusive())
+                    && !start.equals(region.range().startInclusive())) {
+                throw new InvalidRequestException(
+                        "the cursor does not match the cluster's regions: no region starts at %s; start without a cursor"
+                                .formatted(start));
+            }
+        }
+
+        private void splitAtEndOf(RegionRef region, Deadline deadline) {
+            if (progress().split(start, region.range())) {
+                new Subrange(region.range().endExclusive(), false).connect(deadline);
+            }
+        }
+
+        private void open(Deadline deadline) {
+            SubrangeState state = progress().subrange(start);
+            then(
+                    transport
+                            .open(start, region -> WatchProgress.request(state, region), deadline)
+                            .thenApply(RangeWatcher.this::track),
+                    stream -> onOpened(stream, deadline),
+                    this::onFailure);
+        }
+
+        private void onOpened(RegionStream stream, Deadline deadline) {
+            // The route may have changed since it was looked up.
+            splitAtEndOf(stream.region(), isEstablished() ? reconnectDeadline() : deadline);
+            WatchRegionResponse first = stream.firstResponse();
+            if (first.hasPosition() && !progress().subrange(start).hasPosition()) {
+                progress().moveTo(start, stream.region().regionId(), first.getPosition());
+            }
+            rejectionDeadline = null;
+            if (!opened) {
+                opened = true;
+                unopenedSubranges--;
+            }
+            if (disconnected) {
+                disconnected = false;
+                if (--disconnectedSubranges == 0) {
+                    listener.onReconnected();
+                }
+            }
+            if (isEstablished()) {
+                onResponse(stream, first);
+                return;
+            }
+            afterEstablishment.add(() -> onResponse(stream, first));
+            if (unopenedSubranges == 0) {
+                establish();
+            }
+        }
+
+        private void onResponse(RegionStream stream, WatchRegionResponse response) {
+            progressChanged = true;
+            // A position has no meaning in the log of another region.
+            if (response.getHistoryLost()
+                    || progress().subrange(start).regionId() != stream.region().regionId()) {
+                release(stream);
+                progress().resync(start);
+                reconnect();
+                return;
+            }
+            then(
+                    stream.next(),
+                    next -> {
+                        if (!next.getHistoryLost()) {
+                            backoff = null;
+                        }
+                        onResponse(stream, next);
+                    },
+                    failure -> {
+                        release(stream);
+                        onFailure(failure);
+                    });
+            progress().advance(start, response);
+        }
+
+        private void onFailure(Throwable failure) {
+            FlareDbException cause = isEstablished() ? asTransient(failure) : null;
+            if (cause == null) {
+                fail(failure);
+                return;
+            }
+            if (!disconnected) {
+                disconnected = true;
+                manager.metrics().watchDisconnected();
+                if (disconnectedSubranges++ == 0) {
+                    listener.onDisconnected(cause);
+                }
+            }
+            reconnect();
+        }
+
+        /** Returns the failure as an exception of the API, or null if it ends the watch. */
+        private @Nullable FlareDbException asTransient(Throwable failure) {
+            if (failure instanceof RetryableException) {
+                return new UnavailableException(String.valueOf(failure.getMessage()), failure);
+            }
+            if (!(failure instanceof FlareDbException known)
+                    || known instanceof AccessDeniedException
+                    || known instanceof InvalidRequestException) {
+                return null;
+            }
+            if (known instanceof UnavailableException
+                    || ErrorClassifier.isRejectedByServer(known)) {
+                return known;
+            }
+            if (rejectionDeadline == null) {
+                rejectionDeadline = Deadline.after(REJECTION_TIMEOUT);
+            }
+            return rejectionDeadline.isExpired() ? null : known;
+        }
+
+        private void reconnect() {
+            if (backoff == null) {
+                backoff = new Backoff(MIN_BACKOFF_NANOS, MAX_BACKOFF_NANOS);
+            }
+            manager.timer()
+                    .after(
+                            backoff.nextDelayNanos(),
+                            () -> submit(() -> connect(reconnectDeadline())));
+        }
+    }
+
+    private Deadline reconnectDeadline() {
+        return Deadline.after(RECONNECT_ROUND, ended::get);
+    }
+
+    private RegionStream track(RegionStream stream) {
+        streams.add(stream);
+        if (ended.get()) { // end() may have missed this stream
+            release(stream);
+        }
+        return stream;
+    }
+
+    private void release(RegionStream stream) {
+        streams.remove(stream);
+        stream.cancel();
+    }
+
+    /** Submits one of two tasks when a future completes. */
+    private <T> void then(
+            CompletableFuture<T> future, Consumer<T> onSuccess, Consumer<Throwable> onFailure) {
+        future.whenComplete((value, error) ->
+                submit(
+                        error == null
+                                ? () -> onSuccess.accept(value)
+                                : () -> onFailure.accept(Futures.unwrap(error))));
+    }
+
+    private void submit(Runnable task) {
+        if (!ended.get()) {
+            tasks.add(task);
+            resume();
+        }
+    }
+
+    /** Continues the delivery after {@link WatchConsumer#isReady} has become true. */
+    public void resume() {
+        if (wakeups.getAndIncrement() == 0) {
+            schedule();
+        }
+    }
+
+    private void schedule() {
+        boolean mayBlock = mayBlock();
+        manager.execute(() -> run(mayBlock), mayBlock);
+    }
+
+    /** Establishing a watch needs no listener thread, so a listener can wait for a new watch. */
+    private boolean mayBlock() {
+        return isEstablished() && manager.mayBlock(listener);
+    }
+
+    private void run(boolean onListenerThread) {
+        long steps = 0;
+        for (int seen = wakeups.get(); seen != 0; seen = wakeups.addAndGet(-seen)) {
+            try {
+                boolean advanced = true;
+                while (advanced && !ended.get()) {
+                    if ((!onListenerThread && mayBlock())
+                            || (++steps > STEPS_BEFORE_YIELD
+                                    && manager.hasWaitingWatchers(onListenerThread))) {
+                        schedule(); // wakeups stays positive
+                        return;
+                    }
+                    advanced = step();
+                }
+            } catch (RuntimeException | Error e) { // usually thrown by the listener
+                fail(e);
+            }
+            if (ended.get()) {
+                if (!onListenerThread && mayBlock()) {
+                    schedule();
+                    return;
+                }
+                undelivered.clear();
+                tasks.clear();
+                reportFailure();
+            }
+        }
+    }
+
+    /** Delivers one event or runs one task. Returns false if neither is possible. */
+    private boolean step() {
+        if (!undelivered.isEmpty()) {
+            if (consumer != null && !consumer.isReady()) {
+                return false;
+            }
+            WatchEvent event = undelivered.remove();
+            manager.metrics().watchEventDelivered(event instanceof WatchEvent.Resync);
+            listener.onEvent(event);
+            cursor = event.cursor();
+            return true;
+        }
+        if (progressChanged) {
+            progressChanged = false;
+            WatchCursor reached = progress().cursor();
+            cursor = reached;
+            if (consumer != null) {
+                consumer.onProgress(reached);
+            }
+            return true;
+        }
+        Runnable task = tasks.poll();
+        if (task != null) {
+            task.run();
+        }
+        return task != null;
+    }
+
+    private void reportFailure() {
+        Throwable failure = unreportedFailure;
+        if (failure == null) {
+            return;
+        }
+        unreportedFailure = null;
+        try {
+            listener.onError(failure);
+        } catch (RuntimeException | Error e) {
+            Thread thread = Thread.currentThread();
+            thread.getUncaughtExceptionHandler().uncaughtException(thread, e);
+        }
+    }
+
+    @Override
+    public WatchCursor cursor() {
+        return Objects.requireNonNull(cursor, "the watch is not established");
+    }
+
+    /**
+     * Ends the watch with an error, which goes to the future of {@link #start} or, if that is
+     * complete, to the listener. Has no effect on a watch that has ended.
+     */
+    public void fail(Throwable failure) {
+        if (end() && !established.completeExceptionally(failure)) {
+            unreportedFailure = failure;
+            resume();
+        }
+    }
+
+    @Override
+    public void close() {
+        unreportedFailure = null;
+        if (end() && !established.cancel(false)) {
+            resume(); // releases the undelivered events
+        }
+    }
+
+    private boolean end() {
+        if (!ended.compareAndSet(false, true)) {
+            return false;
+        }
+        streams.forEach(this::release);
+        manager.unregister(this);
+        return true;
+    }
+}

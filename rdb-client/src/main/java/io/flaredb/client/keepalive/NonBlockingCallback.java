@@ -1,8 +1,0 @@
-package io.flaredb.client.keepalive;
-
-/**
- * A loss callback of the client itself. It runs on the thread that detects the loss, so it never
- * waits behind the application's callbacks.
- */
-@FunctionalInterface
-public interface NonBlockingCallback extends Runnable {}

@@ -1,9 +1,0 @@
-/**
- * Allocates the request IDs with which regions deduplicate retried writes. Internal API.
- *
- * <p>All classes are thread-safe and have no threads of their own.
- */
-@NullMarked
-package io.flaredb.client.session;
-
-import org.jspecify.annotations.NullMarked;

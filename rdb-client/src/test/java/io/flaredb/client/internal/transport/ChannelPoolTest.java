@@ -1,0 +1,107 @@
+package io.flaredb.client.internal.transport;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import com.google.common.net.HostAndPort;
+import io.flaredb.client.internal.concurrent.Timer;
+import io.flaredb.client.metrics.ClientMetrics;
+import io.grpc.Attributes;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.ManagedChannel;
+import io.grpc.Server;
+import io.grpc.ServerTransportFilter;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+class ChannelPoolTest {
+    private static final HostAndPort FORMER = Addresses.parse("127.0.0.1:1");
+    private static final HostAndPort PRESENT = Addresses.parse("127.0.0.1:2");
+
+    @Test
+    void closesIdleConnectionWhenAnotherIsOpened() {
+        try (ChannelPool channels =
+                new ChannelPool(
+                        new ClientIdentity(InsecureChannelCredentials.create(), null),
+                        Duration.ZERO)) {
+            ManagedChannel former = channels.channel(FORMER);
+            ManagedChannel present = channels.channel(PRESENT);
+
+            assertThat(former.isShutdown()).isTrue();
+            assertThat(present.isShutdown()).isFalse();
+            assertThat(channels.channel(PRESENT)).isSameAs(present);
+        }
+    }
+
+    @Test
+    void supportsIpv6AddressesAndHostNames() {
+        try (ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+            for (String address : List.of("[::1]:2379", "[fe80::1%lo]:2379", "pd.example:2379")) {
+                assertThat(channels.channel(Addresses.parse(address)).authority())
+                        .isEqualTo(address);
+            }
+        }
+    }
+
+    @Test
+    void keepsRecentlyUsedConnection() {
+        try (ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+            ManagedChannel former = channels.channel(FORMER);
+            channels.channel(PRESENT);
+
+            assertThat(channels.channel(FORMER)).isSameAs(former);
+            assertThat(former.isShutdown()).isFalse();
+        }
+    }
+
+    @Test
+    @Timeout(60)
+    void retriesDoNotFloodARelayWithConnections() throws IOException {
+        AtomicLong connections = new AtomicLong();
+        Server relay = // has no services, so every tunnel fails
+                NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0))
+                        .addTransportFilter(
+                                new ServerTransportFilter() {
+                                    @Override
+                                    public Attributes transportReady(Attributes attributes) {
+                                        connections.incrementAndGet();
+                                        return attributes;
+                                    }
+                                })
+                        .build()
+                        .start();
+        try (Timer timer = new Timer("test");
+                ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
+            RouteSelector.install(
+                    new RouteSelector.Pools(channels, channels, List.of(channels)),
+                    List.of(HostAndPort.fromParts("127.0.0.1", relay.getPort())),
+                    /* endpointsOnly= */ true,
+                    () -> 0,
+                    new ClientMetrics() {},
+                    timer);
+            channels.channel(PRESENT).getState(/* requestConnection= */ true);
+            await().atMost(Duration.ofSeconds(30)).until(() -> connections.get() > 0);
+            long startNanos = System.nanoTime();
+            long before = connections.get();
+
+            await().atMost(Duration.ofSeconds(30))
+                    .pollInterval(Duration.ofMillis(1))
+                    .until(() -> {
+                        channels.retryConnecting(PRESENT);
+                        return connections.get() >= before + 8;
+                    });
+
+            // A slow machine only makes this longer.
+            assertThat(Duration.ofNanos(System.nanoTime() - startNanos))
+                    .isGreaterThan(Duration.ofSeconds(1));
+        } finally {
+            relay.shutdownNow();
+        }
+    }
+}

@@ -1,0 +1,244 @@
+package io.flaredb.net.tls;
+
+import io.grpc.ChannelCredentials;
+import io.grpc.ServerCredentials;
+import io.grpc.TlsChannelCredentials;
+import io.grpc.TlsServerCredentials;
+import java.lang.System.Logger.Level;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.security.cert.X509Certificate;
+import java.time.Instant;
+import java.time.InstantSource;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+import java.util.function.Predicate;
+import javax.net.ssl.KeyManager;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManager;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * TLS credentials that follow three PEM files: the trusted CAs, a certificate chain and its private
+ * key.
+ *
+ * <p>Every TLS handshake compares the files with the loaded version, so a new connection always
+ * uses the newest usable contents. If the files are unusable, for example half-written or a
+ * mismatched pair, the previous version stays in use and a warning is logged. There is no thread
+ * and nothing to close. Thread-safe.
+ */
+public final class TlsFiles {
+    private static final System.Logger LOG = System.getLogger(TlsFiles.class.getName());
+
+    private final List<Path> paths;
+    private final Consumer<TlsMaterial> check;
+    private final ReloadingKeyManager keyManager = new ReloadingKeyManager(this::reload);
+    private final ReloadingTrustManager trustManager =
+            new ReloadingTrustManager(this, keyManager::hasPresented, server -> true);
+    private final AtomicLong reloads = new AtomicLong();
+    private final AtomicLong failedReloads = new AtomicLong();
+    private volatile TlsMaterial current;
+
+    /** Why the files are not in use, or null. Written only under this object's lock. */
+    private volatile @Nullable String problem;
+
+    private TlsFiles(List<Path> paths, InstantSource clock, Consumer<TlsMaterial> check) {
+        this.paths = paths;
+        this.check = check;
+        this.current = new TlsMaterial(read(), clock);
+        check.accept(current);
+    }
+
+    private TlsFiles(TlsMaterial fixed) {
+        this.paths = List.of();
+        this.check = material -> {};
+        this.current = fixed;
+    }
+
+    /** Returns credentials that always use one version, so that it can be tested before its use. */
+    public static TlsFiles of(TlsMaterial material) {
+        return new TlsFiles(material);
+    }
+
+    /**
+     * Loads only the trusted CAs, for a client without a certificate.
+     *
+     * @throws TlsFileException if the file is unusable
+     */
+    public static TlsFiles load(Path ca) {
+        return new TlsFiles(List.of(ca), InstantSource.system(), material -> {});
+    }
+
+    /**
+     * Loads the trusted CAs, a certificate and its key.
+     *
+     * @param ca one or more CA certificates
+     * @param certificate the certificate, followed by its intermediate CAs
+     * @param key see {@link PemFile#privateKeyOf}
+     * @throws TlsFileException if a file is unusable
+     */
+    public static TlsFiles load(Path ca, Path certificate, Path key) {
+        return load(ca, certificate, key, InstantSource.system(), material -> {});
+    }
+
+    /**
+     * Loads the files like {@link #load(Path, Path, Path)}, with an additional check.
+     *
+     * @param clock decides whether certificates have expired
+     * @param check throws {@link TlsFileException} to reject the first or a later version
+     */
+    public static TlsFiles load(
+            Path ca, Path certificate, Path key, InstantSource clock, Consumer<TlsMaterial> check) {
+        return new TlsFiles(List.of(ca, certificate, key), clock, check);
+    }
+
+    /** Returns credentials for a server that requests but does not require client certificates. */
+    public ServerCredentials serverCredentials() {
+        return TlsServerCredentials.newBuilder()
+                .keyManager(keyManager)
+                .trustManager(trustManager)
+                .clientAuth(TlsServerCredentials.ClientAuth.OPTIONAL)
+                .build();
+    }
+
+    /**
+     * Returns credentials that verify the server and its host name, and present the certificate.
+     */
+    public ChannelCredentials channelCredentials() {
+        return credentialsWith(trustManager);
+    }
+
+    /**
+     * Returns credentials for a node's connections to other nodes. In addition to the checks of
+     * {@link #channelCredentials}, the handshake fails with {@link NotANodeException} unless the
+     * server has a node certificate.
+     *
+     * @param isNode returns whether a trusted certificate identifies a node; must be thread-safe
+     */
+    public ChannelCredentials nodeChannelCredentials(Predicate<X509Certificate> isNode) {
+        return credentialsWith(new ReloadingTrustManager(this, keyManager::hasPresented, isNode));
+    }
+
+    private ChannelCredentials credentialsWith(TrustManager verifier) {
+        TlsChannelCredentials.Builder builder =
+                TlsChannelCredentials.newBuilder().trustManager(verifier);
+        if (!current.chain().isEmpty()) {
+            builder.keyManager(keyManager);
+        }
+        return builder.build();
+    }
+
+    /** Returns the files whose {@link #serverCredentials} these are, or null. */
+    public static @Nullable TlsFiles sourceOf(TlsServerCredentials credentials) {
+        List<TrustManager> managers = credentials.getTrustManagers();
+        return managers != null && managers.get(0) instanceof ReloadingTrustManager manager
+                ? manager.files()
+                : null;
+    }
+
+    /** Returns a new context for an HTTPS server or client. */
+    public SSLContext sslContext() {
+        try {
+            SSLContext context = SSLContext.getInstance("TLS");
+            context.init(new KeyManager[] {keyManager}, new TrustManager[] {trustManager}, null);
+            // A resumed session keeps the certificates of its first handshake.
+            context.getServerSessionContext().setSessionTimeout(1);
+            context.getClientSessionContext().setSessionTimeout(1);
+            return context;
+        } catch (GeneralSecurityException e) {
+            throw new IllegalStateException("the JVM does not support TLS", e);
+        }
+    }
+
+    /** Returns the version in use, without reading the files. */
+    public TlsMaterial current() {
+        return current;
+    }
+
+    /** Reads the files, loads them if they have changed, and returns the version in use. */
+    public synchronized TlsMaterial reload() {
+        try {
+            List<PemFile> files = read();
+            if (!files.equals(current.files())) {
+                replace(new TlsMaterial(files, current.clock()));
+            } else if (problem != null) {
+                LOG.log(Level.INFO, "the TLS files are valid again");
+            }
+            problem = null;
+        } catch (TlsFileException e) {
+            if (!Objects.equals(problem, e.getMessage())) {
+                problem = e.getMessage();
+                failedReloads.incrementAndGet();
+                LOG.log(Level.WARNING, "keeping the previous TLS certificates: " + problem);
+            }
+        }
+        return current;
+    }
+
+    /** Returns how many new versions of the files have been loaded. */
+    public long reloads() {
+        return reloads.get();
+    }
+
+    /** Returns how many times changed files have been rejected. */
+    public long failedReloads() {
+        return failedReloads.get();
+    }
+
+    /** Returns whether the last {@link #reload} rejected the files. */
+    public boolean isStale() {
+        return problem != null;
+    }
+
+    /**
+     * Checks that the certificates of a file are within their validity period.
+     *
+     * @throws TlsFileException if one is not
+     */
+    public static void checkValidity(Path file, List<X509Certificate> certificates, Instant now) {
+        for (X509Certificate certificate : certificates) {
+            String name =
+                    "certificate '%s' in %s".formatted(certificate.getSubjectX500Principal(), file);
+            Instant notBefore = certificate.getNotBefore().toInstant();
+            Instant notAfter = certificate.getNotAfter().toInstant();
+            if (now.isAfter(notAfter)) {
+                throw new TlsFileException(
+                        name + " expired at " + notAfter + "; renew it, unless the clock is wrong");
+            }
+            if (now.isBefore(notBefore)) {
+                throw new TlsFileException(
+                        name + " is not valid before " + notBefore + "; check the system clock");
+            }
+        }
+    }
+
+    @Override
+    public String toString() {
+        return "TlsFiles" + paths;
+    }
+
+    private List<PemFile> read() {
+        return paths.isEmpty() ? current.files() : paths.stream().map(PemFile::read).toList();
+    }
+
+    private void replace(TlsMaterial next) {
+        String description = next.authorities().size() + " trusted CA certificate(s)";
+        if (!next.chain().isEmpty()) {
+            X509Certificate leaf = next.chain().get(0);
+            checkValidity(paths.get(1), List.of(leaf), next.clock().instant());
+            description =
+                    "certificate '%s' with serial %x, valid until %s; %s"
+                            .formatted(
+                                    leaf.getSubjectX500Principal(),
+                                    leaf.getSerialNumber(),
+                                    leaf.getNotAfter().toInstant(),
+                                    description);
+        }
+        check.accept(next);
+        current = next;
+        reloads.incrementAndGet();
+        LOG.log(Level.INFO, "reloaded the TLS files: " + description);
+    }
+}

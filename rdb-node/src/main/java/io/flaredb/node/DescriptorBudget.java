@@ -1,0 +1,116 @@
+package io.flaredb.node;
+
+import com.sun.management.UnixOperatingSystemMXBean;
+import io.flaredb.rpc.ConnectionLimits;
+import io.flaredb.storage.datadir.OpenFileLimits;
+import java.lang.management.ManagementFactory;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Derives the connection limits of a process's servers from its file descriptor limit. Incoming
+ * connections get the descriptors that the JVM, storage and outgoing connections do not need.
+ *
+ * @param files the descriptor limit and the storage engine's shares of it
+ * @param openAtStart the number of descriptors that are open before any server starts
+ * @param cores the number of CPU cores, which determines the number of event loops
+ */
+public record DescriptorBudget(OpenFileLimits files, int openAtStart, int cores, Servers servers) {
+    /** Below this limit, a store with much data or many clients is slowed down or rejects some. */
+    static final int RECOMMENDED_LIMIT = 4_096;
+
+    /** The PD's metadata is so small that its RocksDB instances never use their shares. */
+    private static final int PD_STORAGE_FILES = 24;
+
+    /** Per core, a server has two event loops with two descriptors each. */
+    private static final int SERVER_FILES_PER_CORE = 4;
+
+    /** The event loops of a store's outgoing connections. */
+    private static final int CHANNEL_FILES_PER_CORE = 7;
+
+    private static final int MIN_SPARE_FILES = 32;
+    private static final int MIN_CLIENTS = 4;
+    private static final int MIN_RESERVED = 16;
+    private static final int MAX_RESERVED = 1_024;
+
+    /** The servers that run in a process. */
+    public enum Servers {
+        PD,
+        STORE,
+        /** Each on its own port. */
+        PD_AND_STORE,
+        /** A PD member and a store on one port. */
+        NODE
+    }
+
+    /** Returns the budget of the running process. Call it before the servers start. */
+    public static DescriptorBudget ofThisProcess(Servers servers) {
+        long open =
+                ManagementFactory.getOperatingSystemMXBean()
+                                instanceof UnixOperatingSystemMXBean unix
+                        ? unix.getOpenFileDescriptorCount()
+                        : 0;
+        return new DescriptorBudget(
+                OpenFileLimits.ofThisProcess(),
+                (int) Math.max(0, open),
+                Runtime.getRuntime().availableProcessors(),
+                servers);
+    }
+
+    /**
+     * Returns the limits of each server.
+     *
+     * @param maxConnections the value of {@code --max-connections}, or null to derive it
+     */
+    public ConnectionLimits limits(@Nullable Integer maxConnections) {
+        int perServer = connections() / serverCount();
+        // Only one store connects to a PD in its own process.
+        int minReserved = servers == Servers.PD_AND_STORE ? MIN_RESERVED / 4 : MIN_RESERVED;
+        int reserved = Math.clamp(perServer / 4, minReserved, MAX_RESERVED);
+        return new ConnectionLimits(
+                maxConnections != null
+                        ? maxConnections
+                        : Math.max(MIN_CLIENTS, perServer - reserved),
+                reserved);
+    }
+
+    /** Returns a warning if the descriptor limit is low, or too low for the given limits. */
+    public Optional<String> warning(ConnectionLimits limits) {
+        if (limits.total() * serverCount() > connections()) {
+            return Optional.of(
+                    ("the file descriptor limit is %d, which is too low for %d client connections:"
+                                    + " storage may run out of descriptors; raise ulimit -n or lower"
+                                    + " --max-connections")
+                            .formatted(files.process(), limits.clients()));
+        }
+        if (files.process() < RECOMMENDED_LIMIT) {
+            return Optional.of(
+                    ("the file descriptor limit is only %d, and client connections are limited to"
+                                    + " %d; raise ulimit -n to at least %d")
+                            .formatted(files.process(), limits.clients(), RECOMMENDED_LIMIT));
+        }
+        return Optional.empty();
+    }
+
+    /** Returns the number of descriptors for the incoming connections of all servers. */
+    private int connections() {
+        int pd = PD_STORAGE_FILES + SERVER_FILES_PER_CORE * cores;
+        int store =
+                files.data()
+                        + files.raftLog()
+                        + (SERVER_FILES_PER_CORE + CHANNEL_FILES_PER_CORE) * cores;
+        int needed =
+                switch (servers) {
+                    case PD -> pd;
+                    case STORE -> store;
+                    case PD_AND_STORE, NODE -> pd + store;
+                };
+        // For outgoing connections, snapshot files, and the files of flushes and compactions.
+        int spare = Math.max(MIN_SPARE_FILES, files.process() / 8);
+        return files.process() - openAtStart - needed - spare;
+    }
+
+    private int serverCount() {
+        return servers == Servers.PD_AND_STORE ? 2 : 1;
+    }
+}
