@@ -1,13 +1,12 @@
 package io.flaredb.embedded;
 
 import io.flaredb.bytes.KeyRange;
-import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.UnavailableException;
+import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
-import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.PdMemberInfo;
-import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.client.internal.concurrent.Timer;
@@ -18,7 +17,7 @@ import io.flaredb.client.internal.spi.AuthBackend;
 import io.flaredb.client.internal.spi.Backend;
 import io.flaredb.client.internal.spi.ClusterInfoMapper;
 import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.spi.SchedulingBackend;
+import io.flaredb.client.internal.spi.SchedulingMapper;
 import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.pd.driver.PlacementDriver;
@@ -28,7 +27,6 @@ import io.flaredb.server.StoreNode;
 import io.flaredb.server.request.RequestFailure;
 import java.util.List;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -68,11 +66,6 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public SchedulingBackend scheduling() {
-        return new EmbeddedScheduling(this, driver.scheduling());
-    }
-
-    @Override
     public AuthBackend auth() {
         return new EmbeddedAuthBackend(this, driver.policyAdmin());
     }
@@ -105,18 +98,14 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<Long> addPdMember(String address, Deadline deadline) {
-        return requiresCluster();
+    public CompletableFuture<ClusterSettings> settings(Deadline deadline) {
+        return queryPd(deadline, () -> SchedulingMapper.settings(driver.scheduling().config()));
     }
 
     @Override
-    public CompletableFuture<Void> removePdMember(long memberId, Deadline deadline) {
-        return requiresCluster();
-    }
-
-    @Override
-    public CompletableFuture<Void> transferPdLeader(long memberId, Deadline deadline) {
-        return requiresCluster();
+    public CompletableFuture<List<SchedulerInfo>> schedulers(Deadline deadline) {
+        return queryPd(
+                deadline, () -> SchedulingMapper.schedulers(driver.scheduling().schedulers()));
     }
 
     @Override
@@ -170,11 +159,6 @@ final class EmbeddedBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<Void> removeStore(long storeId, Deadline deadline) {
-        return requiresCluster();
-    }
-
-    @Override
     public CompletableFuture<CompactionResult> compactStore(long storeId, Deadline deadline) {
         return stores(deadline)
                 .thenApply(stores -> ClusterInfoMapper.requireStore(stores, storeId))
@@ -197,44 +181,6 @@ final class EmbeddedBackend implements Backend {
                         "the embedded store has not finished the compaction yet"
                                 + deadline.timeoutSuffix())
                 : EmbeddedErrorMapper.ofRead(RequestFailure.of(error));
-    }
-
-    @Override
-    public CompletableFuture<Void> transferLeader(long regionId, long storeId, Deadline deadline) {
-        return requiresCluster();
-    }
-
-    @Override
-    public CompletableFuture<Void> addPeer(long regionId, long storeId, Deadline deadline) {
-        return requiresCluster();
-    }
-
-    @Override
-    public CompletableFuture<Void> removePeer(
-            long regionId, long storeId, boolean force, Deadline deadline) {
-        return requiresCluster();
-    }
-
-    @Override
-    public CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
-        return requiresCluster();
-    }
-
-    @Override
-    public CompletableFuture<RecoveryPlan> planRecovery(Set<Long> lostStoreIds, Deadline deadline) {
-        return requiresCluster();
-    }
-
-    @Override
-    public CompletableFuture<RecoveryPlan> recoverRegions(
-            Set<Long> lostStoreIds, boolean recreateEmpty, Deadline deadline) {
-        return requiresCluster();
-    }
-
-    static <T> CompletableFuture<T> requiresCluster() {
-        return CompletableFuture.failedFuture(
-                new RequestRejectedException(
-                        "this operation requires a cluster; an embedded store has one replica per region"));
     }
 
     /** Waits for accepted writes and running reads, then closes both data directories. */

@@ -167,9 +167,9 @@ abstract class EdgeCaseContract extends FlareDbContract {
         return List.of(
                 new Call("next", tso::next, () -> tso.async().next()),
                 new Call("next(2)", () -> tso.next(2), () -> tso.async().next(2)),
-                new Call("clusterId", cluster::clusterId, () -> cluster.async().clusterId()),
-                new Call("stores", cluster::stores, () -> cluster.async().stores()),
-                new Call("regions", cluster::regions, () -> cluster.async().regions()));
+                new Call("clusterId", cluster::clusterId),
+                new Call("stores", cluster::stores),
+                new Call("regions", cluster::regions));
     }
 
     /**

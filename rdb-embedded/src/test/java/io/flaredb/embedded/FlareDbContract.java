@@ -471,7 +471,7 @@ abstract class FlareDbContract {
     @Test
     void reportsSettingsAndSchedulersAndKeepsItsOnlyStore() {
         assertThat(db().cluster().settings().replicas()).isEqualTo(1);
-        assertThat(db().cluster().async().schedulers().join())
+        assertThat(db().cluster().schedulers())
                 .extracting(SchedulerInfo::name)
                 .containsExactly("repair", "balance-replicas", "balance-leaders");
         assertThatThrownBy(() -> db().cluster().decommissionStore(1))

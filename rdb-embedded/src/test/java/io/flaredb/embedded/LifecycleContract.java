@@ -69,7 +69,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
         Auth auth = db().auth();
         Bytes prefix = Bytes.wrap(new byte[] {0, -1});
         auth.createRole("app");
-        auth.async().createRole("old").join();
+        auth.createRole("old");
         auth.grant("app", Permission.WRITE, prefix);
         auth.grant("app", Permission.READ, prefix);
         auth.grant("app", Permission.READ, prefix);
@@ -154,8 +154,7 @@ abstract class LifecycleContract extends EdgeCaseContract {
                         update,
                         db().raw().async().get(KEY),
                         db().cas().async().scan(KeyRange.ALL, 1),
-                        db().tso().async().next(),
-                        db().cluster().async().regions());
+                        db().tso().async().next());
         for (CompletableFuture<?> each : all) {
             if (each.cancel(true)) {
                 assertThatThrownBy(each::join).isInstanceOf(CancellationException.class);

@@ -226,7 +226,4 @@ public interface Cluster {
      *     background, and it is safe to call this method again
      */
     RecoveryPlan recoverRegions(Set<Long> lostStoreIds, boolean recreateEmpty);
-
-    /** Returns the non-blocking form of this interface. */
-    AsyncCluster async();
 }

@@ -99,7 +99,4 @@ public interface Auth {
      *     prefix
      */
     PolicyChange revoke(String role, Permission permission, Bytes prefix);
-
-    /** Returns the non-blocking form of this interface. */
-    AsyncAuth async();
 }

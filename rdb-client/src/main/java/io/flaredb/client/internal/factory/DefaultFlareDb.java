@@ -6,9 +6,9 @@ import io.flaredb.client.FlareDbOptions;
 import io.flaredb.client.RawKv;
 import io.flaredb.client.admin.Cluster;
 import io.flaredb.client.auth.Auth;
-import io.flaredb.client.internal.blocking.BlockingAuthClient;
+import io.flaredb.client.internal.administration.AuthClient;
+import io.flaredb.client.internal.administration.ClusterAdmin;
 import io.flaredb.client.internal.blocking.BlockingCasClient;
-import io.flaredb.client.internal.blocking.BlockingClusterClient;
 import io.flaredb.client.internal.blocking.BlockingLeaseClient;
 import io.flaredb.client.internal.blocking.BlockingRawClient;
 import io.flaredb.client.internal.blocking.BlockingTsoClient;
@@ -17,9 +17,7 @@ import io.flaredb.client.internal.concurrent.CallbackPool;
 import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.internal.coordination.RecipeClient;
 import io.flaredb.client.internal.keepalive.LeaseRenewer;
-import io.flaredb.client.internal.operation.AsyncAuthClient;
 import io.flaredb.client.internal.operation.AsyncCasClient;
-import io.flaredb.client.internal.operation.AsyncClusterClient;
 import io.flaredb.client.internal.operation.AsyncLeaseClient;
 import io.flaredb.client.internal.operation.AsyncRawClient;
 import io.flaredb.client.internal.operation.AsyncTsoClient;
@@ -189,14 +187,8 @@ public final class DefaultFlareDb implements FlareDb {
                 new BlockingTsoClient(
                         new AsyncTsoClient(backend, direct),
                         new AsyncTsoClient(backend, dispatching));
-        this.auth =
-                new BlockingAuthClient(
-                        new AsyncAuthClient(backend.auth(), direct),
-                        new AsyncAuthClient(backend.auth(), dispatching));
-        this.cluster =
-                new BlockingClusterClient(
-                        new AsyncClusterClient(backend, direct),
-                        new AsyncClusterClient(backend, dispatching));
+        this.auth = new AuthClient(backend.auth(), direct);
+        this.cluster = new ClusterAdmin(backend, direct);
     }
 
     @Override

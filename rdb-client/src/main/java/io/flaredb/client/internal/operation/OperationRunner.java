@@ -86,13 +86,13 @@ public final class OperationRunner {
     }
 
     /** Starts an administrative operation. These share one name in the metrics. */
-    <T extends @Nullable Object> CompletableFuture<T> start(
+    public <T extends @Nullable Object> CompletableFuture<T> start(
             Function<Deadline, CompletableFuture<T>> operation) {
         return start(ADMIN, operation);
     }
 
     /** Like {@link #start(Function)}, but maps the result. */
-    <A extends @Nullable Object, T extends @Nullable Object> CompletableFuture<T> start(
+    public <A extends @Nullable Object, T extends @Nullable Object> CompletableFuture<T> start(
             Function<Deadline, CompletableFuture<A>> operation, Function<A, T> mapper) {
         return start(ADMIN, operation, mapper);
     }

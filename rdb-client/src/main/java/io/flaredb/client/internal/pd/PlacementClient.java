@@ -28,7 +28,6 @@ import io.flaredb.proto.pd.ListStoresRequest;
 import io.flaredb.proto.pd.PdMember;
 import io.flaredb.proto.pd.PlacementDriverGrpc;
 import io.flaredb.proto.pd.RegionRoute;
-import io.flaredb.proto.pd.RemoveStoreRequest;
 import io.flaredb.proto.pd.ScanRegionsRequest;
 import io.flaredb.proto.pd.ScanRegionsResponse;
 import io.grpc.MethodDescriptor;
@@ -336,19 +335,6 @@ public final class PlacementClient {
                             ? CompletableFuture.completedFuture(List.copyOf(found))
                             : storesFrom(found, page.getNextStoreId(), deadline);
                 });
-    }
-
-    public CompletableFuture<Void> removeStore(long storeId, Deadline deadline) {
-        return change(
-                        PlacementDriverGrpc.getRemoveStoreMethod(),
-                        cluster ->
-                                RemoveStoreRequest.newBuilder()
-                                        .setClusterId(cluster)
-                                        .setStoreId(storeId)
-                                        .build(),
-                        "the store may have been removed",
-                        deadline)
-                .thenAccept(done -> {});
     }
 
     public CompletableFuture<List<RegionInfo>> regions(Deadline deadline) {

@@ -30,7 +30,7 @@ import java.util.concurrent.CompletableFuture;
  * Executes membership changes, leadership transfers and consistency checks through a region's
  * leader. Thread-safe.
  */
-final class RegionAdmin {
+public final class RegionAdmin {
     /** The time limit for finding a leader that starts a consistency check. */
     private static final Duration CHECK_START_TIMEOUT = Duration.ofSeconds(10);
 
@@ -53,7 +53,7 @@ final class RegionAdmin {
         this.retry = retry;
     }
 
-    CompletableFuture<Void> transferLeader(long regionId, long storeId, Deadline deadline) {
+    public CompletableFuture<Void> transferLeader(long regionId, long storeId, Deadline deadline) {
         return regions.sendByRegionId(
                         regionId,
                         RegionMethods.TRANSFER_LEADER,
@@ -66,7 +66,7 @@ final class RegionAdmin {
                 .thenAccept(done -> {});
     }
 
-    CompletableFuture<Void> addPeer(long regionId, long storeId, Deadline deadline) {
+    public CompletableFuture<Void> addPeer(long regionId, long storeId, Deadline deadline) {
         return regions.sendByRegionId(
                         regionId,
                         RegionMethods.ADD_PEER,
@@ -79,7 +79,7 @@ final class RegionAdmin {
                 .thenAccept(done -> {});
     }
 
-    CompletableFuture<Void> removePeer(
+    public CompletableFuture<Void> removePeer(
             long regionId, long storeId, boolean force, Deadline deadline) {
         return regions.sendByRegionId(
                         regionId,
@@ -108,7 +108,7 @@ final class RegionAdmin {
                 .thenAccept(done -> {});
     }
 
-    CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
+    public CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
         return regions.sendByRegionId(
                         regionId,
                         RegionMethods.COMPUTE_HASH,

@@ -2,18 +2,16 @@ package io.flaredb.client.internal.remote;
 
 import com.google.common.net.HostAndPort;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
-import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.PdMemberInfo;
-import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.internal.concurrent.Timer;
-import io.flaredb.client.internal.pd.PdMemberAdmin;
 import io.flaredb.client.internal.pd.PlacementClient;
 import io.flaredb.client.internal.pd.RecoveryClient;
 import io.flaredb.client.internal.pd.RemoteAuthBackend;
-import io.flaredb.client.internal.pd.SchedulingClient;
 import io.flaredb.client.internal.pd.TimestampStream;
 import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.retry.RetryLoop;
@@ -21,8 +19,9 @@ import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.StoreHealth;
 import io.flaredb.client.internal.spi.AuthBackend;
 import io.flaredb.client.internal.spi.Backend;
+import io.flaredb.client.internal.spi.ClusterInfoMapper;
 import io.flaredb.client.internal.spi.KvSender;
-import io.flaredb.client.internal.spi.SchedulingBackend;
+import io.flaredb.client.internal.spi.SchedulingMapper;
 import io.flaredb.client.internal.spi.WatchTransport;
 import io.flaredb.client.internal.transport.Addresses;
 import io.flaredb.client.internal.transport.ChannelPool;
@@ -31,8 +30,11 @@ import io.flaredb.client.internal.transport.RouteSelector;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.proto.kv.RequestId;
+import io.flaredb.proto.pd.GetConfigRequest;
+import io.flaredb.proto.pd.ListMembersRequest;
+import io.flaredb.proto.pd.ListSchedulersRequest;
+import io.flaredb.proto.pd.PlacementDriverGrpc;
 import java.util.List;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -180,11 +182,6 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
-    public SchedulingBackend scheduling() {
-        return new SchedulingClient(placement);
-    }
-
-    @Override
     public AuthBackend auth() {
         return new RemoteAuthBackend(placement);
     }
@@ -200,26 +197,6 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<List<PdMemberInfo>> pdMembers(Deadline deadline) {
-        return new PdMemberAdmin(placement).list(deadline);
-    }
-
-    @Override
-    public CompletableFuture<Long> addPdMember(String address, Deadline deadline) {
-        return new PdMemberAdmin(placement).add(address, deadline);
-    }
-
-    @Override
-    public CompletableFuture<Void> removePdMember(long memberId, Deadline deadline) {
-        return new PdMemberAdmin(placement).remove(memberId, deadline);
-    }
-
-    @Override
-    public CompletableFuture<Void> transferPdLeader(long memberId, Deadline deadline) {
-        return new PdMemberAdmin(placement).transferLeader(memberId, deadline);
-    }
-
-    @Override
     public CompletableFuture<List<String>> unreachablePdMembers(Deadline deadline) {
         return placement.unreachableMembers(deadline);
     }
@@ -230,13 +207,39 @@ public final class RemoteBackend implements Backend {
     }
 
     @Override
-    public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
-        return placement.stores(deadline);
+    public CompletableFuture<List<PdMemberInfo>> pdMembers(Deadline deadline) {
+        return placement
+                .call(
+                        PlacementDriverGrpc.getListMembersMethod(),
+                        cluster -> ListMembersRequest.newBuilder().setClusterId(cluster).build(),
+                        deadline)
+                .thenApply(response ->
+                        response.getMembersList().stream().map(ClusterInfoMapper::member).toList());
     }
 
     @Override
-    public CompletableFuture<Void> removeStore(long storeId, Deadline deadline) {
-        return placement.removeStore(storeId, deadline);
+    public CompletableFuture<ClusterSettings> settings(Deadline deadline) {
+        return placement
+                .call(
+                        PlacementDriverGrpc.getGetConfigMethod(),
+                        cluster -> GetConfigRequest.newBuilder().setClusterId(cluster).build(),
+                        deadline)
+                .thenApply(SchedulingMapper::settings);
+    }
+
+    @Override
+    public CompletableFuture<List<SchedulerInfo>> schedulers(Deadline deadline) {
+        return placement
+                .call(
+                        PlacementDriverGrpc.getListSchedulersMethod(),
+                        cluster -> ListSchedulersRequest.newBuilder().setClusterId(cluster).build(),
+                        deadline)
+                .thenApply(SchedulingMapper::schedulers);
+    }
+
+    @Override
+    public CompletableFuture<List<StoreInfo>> stores(Deadline deadline) {
+        return placement.stores(deadline);
     }
 
     @Override
@@ -249,36 +252,16 @@ public final class RemoteBackend implements Backend {
         return placement.regions(deadline);
     }
 
-    @Override
-    public CompletableFuture<Void> transferLeader(long regionId, long storeId, Deadline deadline) {
-        return admin.transferLeader(regionId, storeId, deadline);
+    public PlacementClient placement() {
+        return placement;
     }
 
-    @Override
-    public CompletableFuture<Void> addPeer(long regionId, long storeId, Deadline deadline) {
-        return admin.addPeer(regionId, storeId, deadline);
+    public RegionAdmin regionAdmin() {
+        return admin;
     }
 
-    @Override
-    public CompletableFuture<Void> removePeer(
-            long regionId, long storeId, boolean force, Deadline deadline) {
-        return admin.removePeer(regionId, storeId, force, deadline);
-    }
-
-    @Override
-    public CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline) {
-        return admin.checkRegion(regionId, deadline);
-    }
-
-    @Override
-    public CompletableFuture<RecoveryPlan> planRecovery(Set<Long> lostStoreIds, Deadline deadline) {
-        return recovery.plan(lostStoreIds, deadline);
-    }
-
-    @Override
-    public CompletableFuture<RecoveryPlan> recoverRegions(
-            Set<Long> lostStoreIds, boolean recreateEmpty, Deadline deadline) {
-        return recovery.recover(lostStoreIds, recreateEmpty, deadline);
+    public RecoveryClient recovery() {
+        return recovery;
     }
 
     @Override

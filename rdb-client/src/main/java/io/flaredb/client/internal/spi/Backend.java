@@ -2,16 +2,15 @@ package io.flaredb.client.internal.spi;
 
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbException;
+import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
-import io.flaredb.client.admin.ConsistencyReport;
 import io.flaredb.client.admin.PdMemberInfo;
-import io.flaredb.client.admin.RecoveryPlan;
 import io.flaredb.client.admin.RegionInfo;
+import io.flaredb.client.admin.SchedulerInfo;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.tso.TimestampRange;
 import java.util.List;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -40,8 +39,6 @@ public interface Backend extends AutoCloseable {
         return watches();
     }
 
-    SchedulingBackend scheduling();
-
     AuthBackend auth();
 
     CompletableFuture<TimestampRange> timestamps(int count, Deadline deadline);
@@ -56,37 +53,15 @@ public interface Backend extends AutoCloseable {
 
     CompletableFuture<List<PdMemberInfo>> pdMembers(Deadline deadline);
 
-    CompletableFuture<Long> addPdMember(String address, Deadline deadline);
+    CompletableFuture<ClusterSettings> settings(Deadline deadline);
 
-    CompletableFuture<Void> removePdMember(long memberId, Deadline deadline);
-
-    CompletableFuture<Void> transferPdLeader(long memberId, Deadline deadline);
+    CompletableFuture<List<SchedulerInfo>> schedulers(Deadline deadline);
 
     CompletableFuture<List<StoreInfo>> stores(Deadline deadline);
-
-    CompletableFuture<Void> removeStore(long storeId, Deadline deadline);
 
     CompletableFuture<CompactionResult> compactStore(long storeId, Deadline deadline);
 
     CompletableFuture<List<RegionInfo>> regions(Deadline deadline);
-
-    /** Completes when the peer on the store has become the leader. */
-    CompletableFuture<Void> transferLeader(long regionId, long storeId, Deadline deadline);
-
-    /** Completes when the new peer has become a voter. */
-    CompletableFuture<Void> addPeer(long regionId, long storeId, Deadline deadline);
-
-    CompletableFuture<Void> removePeer(
-            long regionId, long storeId, boolean force, Deadline deadline);
-
-    /** Runs a consistency check. Replicas that do not respond in time are reported as missing. */
-    CompletableFuture<ConsistencyReport> checkRegion(long regionId, Deadline deadline);
-
-    CompletableFuture<RecoveryPlan> planRecovery(Set<Long> lostStoreIds, Deadline deadline);
-
-    /** Completes when every recovered region has a leader. */
-    CompletableFuture<RecoveryPlan> recoverRegions(
-            Set<Long> lostStoreIds, boolean recreateEmpty, Deadline deadline);
 
     /** Ends the in-flight operations as described in {@link FlareDb#close}. Idempotent. */
     @Override

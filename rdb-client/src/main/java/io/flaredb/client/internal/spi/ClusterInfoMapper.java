@@ -4,12 +4,14 @@ import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.admin.PdMemberInfo;
 import io.flaredb.client.admin.RegionInfo;
 import io.flaredb.client.admin.ServerVersion;
 import io.flaredb.client.admin.StoreInfo;
 import io.flaredb.proto.meta.NodeVersion;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
+import io.flaredb.proto.pd.PdMemberStatus;
 import io.flaredb.proto.pd.RegionHealth;
 import io.flaredb.proto.pd.RegionRoute;
 import io.flaredb.proto.pd.StoreLifecycle;
@@ -121,5 +123,23 @@ public final class ClusterInfoMapper {
                 .orElseThrow(() ->
                         new InvalidRequestException(
                                 "store " + Long.toUnsignedString(storeId) + " does not exist"));
+    }
+
+    public static PdMemberInfo member(PdMemberStatus status) {
+        PdMemberInfo.State state =
+                switch (status.getState()) {
+                    case PD_MEMBER_STATE_UP -> PdMemberInfo.State.UP;
+                    case PD_MEMBER_STATE_JOINING -> PdMemberInfo.State.JOINING;
+                    case PD_MEMBER_STATE_UNREACHABLE -> PdMemberInfo.State.UNREACHABLE;
+                    case PD_MEMBER_STATE_WIPED -> PdMemberInfo.State.WIPED;
+                    case PD_MEMBER_STATE_UNSPECIFIED, UNRECOGNIZED -> PdMemberInfo.State.UNKNOWN;
+                };
+        return new PdMemberInfo(
+                status.getMember().getId(),
+                status.getMember().getAddress(),
+                status.getLeader(),
+                state,
+                status.getProblem(),
+                status.hasVersion() ? Optional.of(version(status.getVersion())) : Optional.empty());
     }
 }

@@ -34,7 +34,7 @@ class RegionAdminTest extends ReplicatedFixture {
     void sendsChangesToLeader() {
         db.cluster().transferLeader(1, 2);
         db.cluster().addPeer(1, 4);
-        db.cluster().async().removePeer(1, 3).join();
+        db.cluster().removePeer(1, 3);
 
         assertThat(firstRegions.requests).containsExactly("transfer 2", "add 4", "remove 3");
         assertThat(firstRegions.contexts).allMatch(context -> context.getRegionId() == 1);

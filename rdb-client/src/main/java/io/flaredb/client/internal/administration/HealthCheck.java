@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.operation;
+package io.flaredb.client.internal.administration;
 
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.FlareDbException;

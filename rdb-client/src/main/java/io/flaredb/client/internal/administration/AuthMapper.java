@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.operation;
+package io.flaredb.client.internal.administration;
 
 import static io.flaredb.proto.auth.Permission.PERMISSION_ADMIN;
 import static io.flaredb.proto.auth.Permission.PERMISSION_READ;

@@ -1,4 +1,4 @@
-package io.flaredb.client.internal.operation;
+package io.flaredb.client.internal.administration;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
@@ -7,13 +7,15 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.InvalidRequestException;
-import io.flaredb.client.auth.AsyncAuth;
+import io.flaredb.client.auth.Auth;
 import io.flaredb.client.auth.CallerInfo;
 import io.flaredb.client.auth.IssuedToken;
 import io.flaredb.client.auth.Permission;
 import io.flaredb.client.auth.PolicyChange;
 import io.flaredb.client.auth.RoleInfo;
 import io.flaredb.client.auth.UserInfo;
+import io.flaredb.client.internal.blocking.FutureWaiter;
+import io.flaredb.client.internal.operation.OperationRunner;
 import io.flaredb.client.internal.spi.AuthBackend;
 import io.flaredb.proto.auth.AccessPolicy;
 import io.flaredb.proto.auth.AuthGrpc;
@@ -34,14 +36,13 @@ import java.time.Duration;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
-import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /**
  * Implements the operations on users, roles and tokens. It generates tokens and request IDs.
  * Thread-safe.
  */
-public final class AsyncAuthClient implements AsyncAuth {
+public final class AuthClient implements Auth {
     private static final String TOKEN_PREFIX = "flaredb_";
     private static final int TOKEN_ID_BYTES = 8;
     private static final int TOKEN_SECRET_BYTES = 32;
@@ -54,42 +55,42 @@ public final class AsyncAuthClient implements AsyncAuth {
         Q create(long clusterId, long requestId);
     }
 
-    public AsyncAuthClient(AuthBackend backend, OperationRunner runner) {
+    public AuthClient(AuthBackend backend, OperationRunner runner) {
         this.backend = backend;
         this.runner = runner;
     }
 
     @Override
-    public CompletableFuture<CallerInfo> whoAmI() {
-        return runner.start(backend::whoAmI, AuthMapper::caller);
+    public CallerInfo whoAmI() {
+        return FutureWaiter.read(runner.start(backend::whoAmI, AuthMapper::caller));
     }
 
     @Override
-    public CompletableFuture<List<UserInfo>> users() {
+    public List<UserInfo> users() {
         return query(policy -> AuthMapper.users(policy.getUsersList()));
     }
 
     @Override
-    public CompletableFuture<UserInfo> user(String name) {
+    public UserInfo user(String name) {
         Objects.requireNonNull(name, "name");
         return query(policy ->
                 find("user", name, AuthMapper.users(policy.getUsersList()), UserInfo::name));
     }
 
     @Override
-    public CompletableFuture<List<RoleInfo>> roles() {
+    public List<RoleInfo> roles() {
         return query(policy -> AuthMapper.roles(policy.getRolesList()));
     }
 
     @Override
-    public CompletableFuture<RoleInfo> role(String name) {
+    public RoleInfo role(String name) {
         Objects.requireNonNull(name, "name");
         return query(policy ->
                 find("role", name, AuthMapper.roles(policy.getRolesList()), RoleInfo::name));
     }
 
     @Override
-    public CompletableFuture<PolicyChange> createUser(String name, String... roles) {
+    public PolicyChange createUser(String name, String... roles) {
         Objects.requireNonNull(name, "name");
         List<String> initialRoles = List.of(roles);
         return change(
@@ -104,7 +105,7 @@ public final class AsyncAuthClient implements AsyncAuth {
     }
 
     @Override
-    public CompletableFuture<PolicyChange> deleteUser(String name) {
+    public PolicyChange deleteUser(String name) {
         Objects.requireNonNull(name, "name");
         return change(
                 AuthGrpc.getDeleteUserMethod(),
@@ -117,7 +118,7 @@ public final class AsyncAuthClient implements AsyncAuth {
     }
 
     @Override
-    public CompletableFuture<PolicyChange> grantRole(String user, String role) {
+    public PolicyChange grantRole(String user, String role) {
         Objects.requireNonNull(user, "user");
         Objects.requireNonNull(role, "role");
         return change(
@@ -132,7 +133,7 @@ public final class AsyncAuthClient implements AsyncAuth {
     }
 
     @Override
-    public CompletableFuture<PolicyChange> revokeRole(String user, String role) {
+    public PolicyChange revokeRole(String user, String role) {
         Objects.requireNonNull(user, "user");
         Objects.requireNonNull(role, "role");
         return change(
@@ -147,7 +148,7 @@ public final class AsyncAuthClient implements AsyncAuth {
     }
 
     @Override
-    public CompletableFuture<PolicyChange> createRole(String name) {
+    public PolicyChange createRole(String name) {
         Objects.requireNonNull(name, "name");
         return change(
                 AuthGrpc.getCreateRoleMethod(),
@@ -160,7 +161,7 @@ public final class AsyncAuthClient implements AsyncAuth {
     }
 
     @Override
-    public CompletableFuture<PolicyChange> deleteRole(String name) {
+    public PolicyChange deleteRole(String name) {
         Objects.requireNonNull(name, "name");
         return change(
                 AuthGrpc.getDeleteRoleMethod(),
@@ -173,7 +174,7 @@ public final class AsyncAuthClient implements AsyncAuth {
     }
 
     @Override
-    public CompletableFuture<PolicyChange> grant(String role, Permission permission, Bytes prefix) {
+    public PolicyChange grant(String role, Permission permission, Bytes prefix) {
         Objects.requireNonNull(role, "role");
         var grant = AuthMapper.toProto(permission, prefix);
         return change(
@@ -188,8 +189,7 @@ public final class AsyncAuthClient implements AsyncAuth {
     }
 
     @Override
-    public CompletableFuture<PolicyChange> revoke(
-            String role, Permission permission, Bytes prefix) {
+    public PolicyChange revoke(String role, Permission permission, Bytes prefix) {
         Objects.requireNonNull(role, "role");
         var grant = AuthMapper.toProto(permission, prefix);
         return change(
@@ -204,7 +204,7 @@ public final class AsyncAuthClient implements AsyncAuth {
     }
 
     @Override
-    public CompletableFuture<PolicyChange> revokeToken(String id) {
+    public PolicyChange revokeToken(String id) {
         Objects.requireNonNull(id, "id");
         return change(
                 AuthGrpc.getRevokeTokenMethod(),
@@ -217,25 +217,24 @@ public final class AsyncAuthClient implements AsyncAuth {
     }
 
     @Override
-    public CompletableFuture<IssuedToken> createToken(String user) {
+    public IssuedToken createToken(String user) {
         return issueToken(user, 0);
     }
 
     @Override
-    public CompletableFuture<IssuedToken> createToken(String user, Duration ttl) {
+    public IssuedToken createToken(String user, Duration ttl) {
         if (ttl.compareTo(Duration.ofMillis(1)) < 0 || ttl.compareTo(MAX_TTL) > 0) {
-            return CompletableFuture.failedFuture(
-                    new InvalidRequestException(
-                            "ttl is "
-                                    + ttl
-                                    + "; it must be between 1 ms and "
-                                    + MAX_TTL.toDays()
-                                    + " days"));
+            throw new InvalidRequestException(
+                    "ttl is "
+                            + ttl
+                            + "; it must be between 1 ms and "
+                            + MAX_TTL.toDays()
+                            + " days");
         }
         return issueToken(user, ttl.toMillis());
     }
 
-    private CompletableFuture<IssuedToken> issueToken(String user, long ttlMillis) {
+    private IssuedToken issueToken(String user, long ttlMillis) {
         String id = randomHex(TOKEN_ID_BYTES);
         String token = TOKEN_PREFIX + id + "_" + randomHex(TOKEN_SECRET_BYTES);
         CreateTokenRequest request =
@@ -248,27 +247,34 @@ public final class AsyncAuthClient implements AsyncAuth {
                                         Hashing.sha256().hashString(token, UTF_8).asBytes()))
                         .setTtlMs(ttlMillis)
                         .build();
-        return runner.start(
-                deadline ->
-                        backend.createToken(
-                                cluster -> request.toBuilder().setClusterId(cluster).build(),
-                                deadline),
-                response -> new IssuedToken(token, AuthMapper.token(response.getToken())));
+        return FutureWaiter.change(
+                runner.start(
+                        deadline ->
+                                backend.createToken(
+                                        cluster ->
+                                                request.toBuilder().setClusterId(cluster).build(),
+                                        deadline),
+                        response -> new IssuedToken(token, AuthMapper.token(response.getToken()))));
     }
 
-    private <T> CompletableFuture<T> query(Function<AccessPolicy, T> select) {
-        return runner.start(deadline ->
-                backend.policy(deadline).thenApply(response -> select.apply(response.getPolicy())));
+    private <T> T query(Function<AccessPolicy, T> select) {
+        return FutureWaiter.read(
+                runner.start(deadline ->
+                        backend.policy(deadline)
+                                .thenApply(response -> select.apply(response.getPolicy()))));
     }
 
-    private <Q extends Message> CompletableFuture<PolicyChange> change(
+    private <Q extends Message> PolicyChange change(
             MethodDescriptor<Q, PolicyChangeResponse> method, RequestFactory<Q> request) {
         long requestId = newRequestId();
-        return runner.start(
-                deadline ->
-                        backend.change(
-                                method, cluster -> request.create(cluster, requestId), deadline),
-                response -> new PolicyChange(response.getUnconfirmedAddressesList()));
+        return FutureWaiter.change(
+                runner.start(
+                        deadline ->
+                                backend.change(
+                                        method,
+                                        cluster -> request.create(cluster, requestId),
+                                        deadline),
+                        response -> new PolicyChange(response.getUnconfirmedAddressesList())));
     }
 
     private static <T> T find(String kind, String name, List<T> all, Function<T, String> nameOf) {
