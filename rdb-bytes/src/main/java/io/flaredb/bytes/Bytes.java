@@ -5,6 +5,7 @@ import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.HexFormat;
+import java.util.Objects;
 
 /**
  * An immutable byte string that represents a key or a value.
@@ -77,6 +78,34 @@ public final class Bytes implements Comparable<Bytes> {
         } catch (CharacterCodingException e) {
             throw new IllegalStateException("not valid UTF-8: " + this, e);
         }
+    }
+
+    /** Returns these bytes followed by {@code suffix}. */
+    public Bytes concat(Bytes suffix) {
+        byte[] joined = Arrays.copyOf(array, Math.addExact(array.length, suffix.array.length));
+        System.arraycopy(suffix.array, 0, joined, array.length, suffix.array.length);
+        return new Bytes(joined);
+    }
+
+    /** Returns whether the first bytes equal {@code prefix}. An empty prefix always matches. */
+    public boolean startsWith(Bytes prefix) {
+        int size = prefix.array.length;
+        return size <= array.length && Arrays.equals(array, 0, size, prefix.array, 0, size);
+    }
+
+    /** Calls {@link #slice(int, int)} for the bytes from an offset to the end. */
+    public Bytes slice(int fromInclusive) {
+        return slice(fromInclusive, array.length);
+    }
+
+    /**
+     * Returns a copy of the bytes between two offsets.
+     *
+     * @throws IndexOutOfBoundsException unless {@code 0 <= fromInclusive <= toExclusive <= size()}
+     */
+    public Bytes slice(int fromInclusive, int toExclusive) {
+        Objects.checkFromToIndex(fromInclusive, toExclusive, array.length);
+        return new Bytes(Arrays.copyOfRange(array, fromInclusive, toExclusive));
     }
 
     /** Returns the smallest key greater than this one, which is this key plus a zero byte. */

@@ -16,50 +16,37 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The settings of a {@link FlareDb}. Start from {@link #defaults()} and override what you need:
+ * The settings of a {@link FlareDb}. Immutable. Start from {@link #defaults()} and override what
+ * you need:
  *
  * <pre>{@code
  * FlareDbOptions.defaults().withTimeout(Duration.ofSeconds(2))
  * }</pre>
  *
- * @param timeout the time limit for one operation, including retries; between 1 ms and 1 day, 5 s
- *     by default
- * @param maxInFlight the maximum number of concurrent operations, 65,536 by default; any further
- *     operation fails immediately with {@link UnavailableException}
- * @param executor completes the futures of the asynchronous interfaces and runs the function of
- *     {@link AsyncCasKv#update}; the common pool by default. On machines with one or two cores that
- *     pool has one thread, so a task that blocks (other than in {@link CompletableFuture#get()},
- *     {@code join} or the blocking interfaces) delays all others. A task on a single-threaded
- *     executor that is not a {@link ForkJoinPool} must not wait for one of these futures, but may
- *     call the blocking interfaces. If the executor can run a task on the submitting thread,
- *     neither the function nor a dependent stage may block, because that thread delivers responses.
- * @param credentials secure the connections to the placement driver and the stores; plaintext by
- *     default. An embedded store ignores them.
- * @param token supplies the token that authenticates the client, or null if there is none; see
- *     {@link #withToken(Supplier)}. An embedded store ignores it.
- * @param metrics receives the measurements of the client; none are taken by default
- * @param endpointsOnly see {@link #withEndpointsOnly}; false by default. An embedded store ignores
- *     it.
+ * <p>An embedded store ignores the settings for connections and authentication.
  */
-public record FlareDbOptions(
-        Duration timeout,
-        int maxInFlight,
-        Executor executor,
-        ChannelCredentials credentials,
-        @Nullable Supplier<String> token,
-        ClientMetrics metrics,
-        boolean endpointsOnly) {
+public final class FlareDbOptions {
     private static final Duration MIN_TIMEOUT = Duration.ofMillis(1);
     private static final Duration MAX_TIMEOUT = Duration.ofDays(1);
     private static final int MAX_MAX_IN_FLIGHT = 1 << 20;
     private static final ChannelCredentials PLAINTEXT = InsecureChannelCredentials.create();
 
-    /**
-     * Validates the settings.
-     *
-     * @throws InvalidRequestException if a value is out of range
-     */
-    public FlareDbOptions {
+    private final Duration timeout;
+    private final int maxInFlight;
+    private final Executor executor;
+    private final ChannelCredentials credentials;
+    private final @Nullable Supplier<String> token;
+    private final ClientMetrics metrics;
+    private final boolean endpointsOnly;
+
+    private FlareDbOptions(
+            Duration timeout,
+            int maxInFlight,
+            Executor executor,
+            ChannelCredentials credentials,
+            @Nullable Supplier<String> token,
+            ClientMetrics metrics,
+            boolean endpointsOnly) {
         Objects.requireNonNull(executor, "executor");
         Objects.requireNonNull(credentials, "credentials");
         Objects.requireNonNull(metrics, "metrics");
@@ -75,6 +62,13 @@ public record FlareDbOptions(
                             + "; it must be between 1 and "
                             + MAX_MAX_IN_FLIGHT);
         }
+        this.timeout = timeout;
+        this.maxInFlight = maxInFlight;
+        this.executor = executor;
+        this.credentials = credentials;
+        this.token = token;
+        this.metrics = metrics;
+        this.endpointsOnly = endpointsOnly;
     }
 
     /** Returns the default settings. */
@@ -89,16 +83,38 @@ public record FlareDbOptions(
                 false);
     }
 
+    /**
+     * Sets the time limit for one operation, including retries; between 1 ms and 1 day, 5 s by
+     * default.
+     *
+     * @throws InvalidRequestException if the value is out of range
+     */
     public FlareDbOptions withTimeout(Duration timeout) {
         return new FlareDbOptions(
                 timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
     }
 
+    /**
+     * Sets the maximum number of concurrent operations, 65,536 by default; any further operation
+     * fails immediately with {@link UnavailableException}.
+     *
+     * @throws InvalidRequestException if the value is out of range
+     */
     public FlareDbOptions withMaxInFlight(int maxInFlight) {
         return new FlareDbOptions(
                 timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
     }
 
+    /**
+     * Sets the executor that completes the futures of the asynchronous interfaces and runs the
+     * function of {@link AsyncCasKv#update}; the common pool by default. On machines with one or
+     * two cores that pool has one thread, so a task that blocks (other than in {@link
+     * CompletableFuture#get()}, {@code join} or the blocking interfaces) delays all others. A task
+     * on a single-threaded executor that is not a {@link ForkJoinPool} must not wait for one of
+     * these futures, but may call the blocking interfaces. If the executor can run a task on the
+     * submitting thread, neither the function nor a dependent stage may block, because that thread
+     * delivers responses.
+     */
     public FlareDbOptions withExecutor(Executor executor) {
         return new FlareDbOptions(
                 timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
@@ -135,6 +151,10 @@ public record FlareDbOptions(
         }
     }
 
+    /**
+     * Sets the credentials that secure the connections to the placement driver and the stores;
+     * plaintext by default.
+     */
     public FlareDbOptions withCredentials(ChannelCredentials credentials) {
         return new FlareDbOptions(
                 timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
@@ -192,5 +212,40 @@ public record FlareDbOptions(
     public FlareDbOptions withMetrics(ClientMetrics metrics) {
         return new FlareDbOptions(
                 timeout, maxInFlight, executor, credentials, token, metrics, endpointsOnly);
+    }
+
+    /** Returns the setting of {@link #withTimeout}. */
+    public Duration timeout() {
+        return timeout;
+    }
+
+    /** Returns the setting of {@link #withMaxInFlight}. */
+    public int maxInFlight() {
+        return maxInFlight;
+    }
+
+    /** Returns the setting of {@link #withExecutor}. */
+    public Executor executor() {
+        return executor;
+    }
+
+    /** Returns the setting of {@link #withCredentials}. */
+    public ChannelCredentials credentials() {
+        return credentials;
+    }
+
+    /** Returns the setting of {@link #withToken}. */
+    public @Nullable Supplier<String> token() {
+        return token;
+    }
+
+    /** Returns the setting of {@link #withMetrics}. */
+    public ClientMetrics metrics() {
+        return metrics;
+    }
+
+    /** Returns the setting of {@link #withEndpointsOnly}. */
+    public boolean endpointsOnly() {
+        return endpointsOnly;
     }
 }

@@ -16,30 +16,22 @@ class FlareDbOptionsTest {
     @Test
     void hasDefaults() {
         assertThat(defaults.credentials()).isInstanceOf(InsecureChannelCredentials.class);
-        assertThat(defaults)
-                .isEqualTo(
-                        new FlareDbOptions(
-                                Duration.ofSeconds(5),
-                                65_536,
-                                ForkJoinPool.commonPool(),
-                                defaults.credentials(),
-                                null,
-                                ClientMetrics.NONE,
-                                false));
+        assertThat(defaults.timeout()).hasSeconds(5);
+        assertThat(defaults.maxInFlight()).isEqualTo(65_536);
+        assertThat(defaults.executor()).isSameAs(ForkJoinPool.commonPool());
+        assertThat(defaults.token()).isNull();
+        assertThat(defaults.metrics()).isSameAs(ClientMetrics.NONE);
+        assertThat(defaults.endpointsOnly()).isFalse();
     }
 
     @Test
     void withMethodsChangeOnlyOneSetting() {
-        assertThat(defaults.withTimeout(Duration.ofSeconds(1)))
-                .isEqualTo(
-                        new FlareDbOptions(
-                                Duration.ofSeconds(1),
-                                65_536,
-                                ForkJoinPool.commonPool(),
-                                defaults.credentials(),
-                                null,
-                                ClientMetrics.NONE,
-                                false));
+        FlareDbOptions changed =
+                defaults.withEndpointsOnly(true).withTimeout(Duration.ofSeconds(1));
+
+        assertThat(changed.timeout()).hasSeconds(1);
+        assertThat(changed.endpointsOnly()).isTrue();
+        assertThat(defaults.endpointsOnly()).isFalse();
         assertThat(defaults.withMaxInFlight(3).maxInFlight()).isEqualTo(3);
         assertThat(defaults.withExecutor(Runnable::run).timeout()).isEqualTo(defaults.timeout());
     }

@@ -14,6 +14,7 @@ import io.flaredb.client.FlareDb;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.cursor.CursorState;
+import io.flaredb.client.internal.cursor.LazyCursor;
 import io.flaredb.client.internal.cursor.SubrangeState;
 import io.flaredb.client.watch.Watch;
 import io.flaredb.client.watch.WatchCursor;
@@ -226,10 +227,11 @@ abstract class WatchContract {
                         s -> new SubrangeState(s.range(), 99, 0, s.index(), 0, null));
 
         for (UnaryOperator<SubrangeState> change : changes) {
-            List<SubrangeState> subranges = new ArrayList<>(cursor.state().subranges());
+            List<SubrangeState> subranges = new ArrayList<>(LazyCursor.stateOf(cursor).subranges());
             subranges.set(1, change.apply(subranges.get(1)));
-            CursorState state = new CursorState(cursor.state().clusterId(), false, subranges);
-            WatchRecorder recorder = record(from(new WatchCursor(() -> state)));
+            CursorState state =
+                    new CursorState(LazyCursor.stateOf(cursor).clusterId(), false, subranges);
+            WatchRecorder recorder = record(from(new LazyCursor(() -> state)));
 
             List<WatchEvent> events = recorder.next(3);
             assertThat(describe(events)).containsExactly("resync g..p", "initial h=0", "synced");
@@ -243,9 +245,12 @@ abstract class WatchContract {
     void rejectsBadInput() {
         WatchCursor cursor = watch(WatchOptions.DEFAULT, _ -> {}).cursor();
         CursorState foreign =
-                new CursorState(cursor.state().clusterId() + 1, false, cursor.state().subranges());
+                new CursorState(
+                        LazyCursor.stateOf(cursor).clusterId() + 1,
+                        false,
+                        LazyCursor.stateOf(cursor).subranges());
 
-        assertThatThrownBy(() -> record(from(new WatchCursor(() -> foreign))))
+        assertThatThrownBy(() -> record(from(new LazyCursor(() -> foreign))))
                 .isInstanceOf(InvalidRequestException.class)
                 .hasMessageContaining("another cluster");
         assertThatThrownBy(() -> db.watches().watch(utf8("k"), from(cursor), _ -> {}))

@@ -281,7 +281,10 @@ class WatchRpcTest {
     }
 
     private static void startWatcher(WatchManager manager, WatchListener listener) {
-        manager.newWatcher(KeyRange.startingWith(utf8("a")), new WatchOptions(true, null), listener)
+        manager.newWatcher(
+                        KeyRange.startingWith(utf8("a")),
+                        WatchOptions.DEFAULT.withInitialState(),
+                        listener)
                 .start(Deadline.after(TIMEOUT))
                 .join();
     }

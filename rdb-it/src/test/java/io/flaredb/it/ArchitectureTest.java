@@ -16,6 +16,7 @@ import com.tngtech.archunit.core.domain.JavaPackage;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption.DoNotIncludeTests;
 import io.flaredb.client.FlareDb;
+import io.flaredb.client.watch.WatchCursor;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Stream;
@@ -163,12 +164,13 @@ class ArchitectureTest {
                 .check(product);
     }
 
-    /** The only exception is {@link FlareDb}, whose factory methods create the implementation. */
+    /** The only exceptions are two interfaces whose factory methods create the implementation. */
     @Test
     void packagesHaveNoCycles() {
         slices().matching("io.flaredb.(**)")
                 .should()
                 .beFreeOfCycles()
+                .ignoreDependency(equivalentTo(WatchCursor.class), alwaysTrue())
                 .ignoreDependency(equivalentTo(FlareDb.class), alwaysTrue())
                 .check(product);
     }

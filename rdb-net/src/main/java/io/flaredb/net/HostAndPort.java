@@ -92,6 +92,23 @@ public record HostAndPort(String host, int port) {
         return new InetSocketAddress(host, port);
     }
 
+    /** Returns the address without resolving the host. */
+    public InetSocketAddress unresolved() {
+        return InetSocketAddress.createUnresolved(host, port);
+    }
+
+    /**
+     * Returns a gRPC target. Without the scheme, gRPC would use whichever resolver the host
+     * application has registered as its default.
+     */
+    public String dnsTarget() {
+        try {
+            return new URI("dns", "", "/" + this, null).toString();
+        } catch (URISyntaxException e) {
+            throw new IllegalStateException(e); // the constructor rejects invalid hosts
+        }
+    }
+
     /** Returns whether the host resolves to a loopback address. May block on name resolution. */
     public boolean isLoopback() {
         InetAddress ip = resolve().getAddress();

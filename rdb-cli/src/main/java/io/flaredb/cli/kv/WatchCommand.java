@@ -107,7 +107,10 @@ public final class WatchCommand extends ClientCommand {
                                     + " selects all keys");
         }
         WatchOptions start =
-                new WatchOptions(initial, cursor == null ? null : WatchCursor.parse(cursor));
+                initial ? WatchOptions.DEFAULT.withInitialState() : WatchOptions.DEFAULT;
+        if (cursor != null) {
+            start = start.from(WatchCursor.parse(cursor));
+        }
         return key != null
                 ? db.watches().watch(options.decode("KEY", key), start, listener)
                 : db.watches().watch(range.toRange(options), start, listener);
@@ -174,7 +177,7 @@ public final class WatchCommand extends ClientCommand {
 
         private void print(WatchEvent.Resync resync) {
             KeyRange lost = resync.range();
-            KeyRange watched = resync.cursor().state().range();
+            KeyRange watched = resync.cursor().range();
             Bytes from = innerBound(lost.startInclusive(), watched.startInclusive());
             Bytes to = innerBound(lost.endExclusive(), watched.endExclusive());
             if (output.isJson()) {

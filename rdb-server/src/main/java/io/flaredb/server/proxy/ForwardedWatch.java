@@ -106,7 +106,11 @@ final class ForwardedWatch implements WatchStream {
             WatchCursor from =
                     request.getCursor().isEmpty() ? null : WatchCursor.parse(request.getCursor());
             if (!ended) {
-                startUpstream(range, new WatchOptions(request.getInitialState(), from));
+                WatchOptions options =
+                        request.getInitialState()
+                                ? WatchOptions.DEFAULT.withInitialState()
+                                : WatchOptions.DEFAULT;
+                startUpstream(range, from == null ? options : options.from(from));
                 timer.after(TICK_NANOS, this::tick);
             }
         } catch (InvalidRequestException e) {
@@ -189,7 +193,7 @@ final class ForwardedWatch implements WatchStream {
         } else if (upstream != null) {
             upstream.watcher.resume();
         } else if (cursor != null) {
-            startUpstream(cursor.state().range(), WatchOptions.DEFAULT.from(cursor));
+            startUpstream(cursor.range(), WatchOptions.DEFAULT.from(cursor));
         }
     }
 

@@ -1,6 +1,5 @@
 package io.flaredb.client.internal.pd;
 
-import com.google.common.net.HostAndPort;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.RequestRejectedException;
 import io.flaredb.client.internal.concurrent.Futures;
@@ -8,12 +7,12 @@ import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.internal.retry.AttemptTimeouts;
 import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.retry.RetryableException;
-import io.flaredb.client.internal.transport.Addresses;
 import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ClientIdentity;
 import io.flaredb.client.internal.transport.ErrorClassifier;
 import io.flaredb.client.internal.transport.UnaryCall;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.PdLocator;
 import io.flaredb.net.connect.PdRedirect;
 import io.flaredb.proto.pd.GetClusterInfoRequest;
@@ -65,7 +64,7 @@ final class PdConnection implements PdLocator.Transport {
     }
 
     Channel channel(String address) {
-        return PdRedirect.withoutForwarding(channels.channel(Addresses.parse(address)));
+        return PdRedirect.withoutForwarding(channels.channel(HostAndPort.parseReachable(address)));
     }
 
     ClientIdentity.Snapshot identity() {
@@ -74,14 +73,14 @@ final class PdConnection implements PdLocator.Transport {
 
     /** Returns the error message for a request whose deadline passed while it waited. */
     String describeTimeout(String address) {
-        return channels.isConnected(HostAndPort.fromString(address))
+        return channels.isConnected(HostAndPort.parseReachable(address))
                 ? name(address) + " has not responded"
                 : describeUnsent(address);
     }
 
     /** Returns the error message for a request that timed out before it was sent. */
     String describeUnsent(String address) {
-        return name(address) + " " + channels.describeUnsent(HostAndPort.fromString(address));
+        return name(address) + " " + channels.describeUnsent(HostAndPort.parseReachable(address));
     }
 
     /**
@@ -167,7 +166,7 @@ final class PdConnection implements PdLocator.Transport {
     /** Converts a failed call into a {@link RetryableException} or an exception of the API. */
     RuntimeException classify(String address, CallFailedException failed) {
         return ErrorClassifier.ofRead(
-                name(address), channels.explain(HostAndPort.fromString(address), failed));
+                name(address), channels.explain(HostAndPort.parseReachable(address), failed));
     }
 
     /** Prepares the connection for the next attempt after a call that started at this time. */
@@ -175,17 +174,18 @@ final class PdConnection implements PdLocator.Transport {
         if (System.nanoTime() - startNanos > UNRESPONSIVE_NANOS) {
             reconnect(address);
         } else {
-            channels.retryConnecting(HostAndPort.fromString(address));
+            channels.retryConnecting(HostAndPort.parseReachable(address));
         }
     }
 
     private void reconnect(String address) {
-        channels.reconnect(HostAndPort.fromString(address));
+        channels.reconnect(HostAndPort.parseReachable(address));
     }
 
     /** See {@link ChannelPool#searchRoute}. The future reports false at the deadline. */
     CompletableFuture<Boolean> searchRoute(String address, Deadline deadline) {
-        CompletableFuture<Boolean> relayed = channels.searchRoute(HostAndPort.fromString(address));
+        CompletableFuture<Boolean> relayed =
+                channels.searchRoute(HostAndPort.parseReachable(address));
         timer.after(deadline.remainingNanos(), () -> relayed.complete(false));
         return relayed;
     }

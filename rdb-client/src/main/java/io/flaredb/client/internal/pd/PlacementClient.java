@@ -1,6 +1,5 @@
 package io.flaredb.client.internal.pd;
 
-import com.google.common.net.HostAndPort;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.AccessDeniedException;
 import io.flaredb.client.InvalidRequestException;
@@ -20,6 +19,7 @@ import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ErrorClassifier;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.pd.GetClusterInfoResponse;
 import io.flaredb.proto.pd.GetConfigRequest;
 import io.flaredb.proto.pd.GetRegionRequest;

@@ -1,6 +1,5 @@
 package io.flaredb.client.internal.remote;
 
-import com.google.common.net.HostAndPort;
 import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.admin.ClusterSettings;
 import io.flaredb.client.admin.CompactionResult;
@@ -23,12 +22,13 @@ import io.flaredb.client.internal.spi.ClusterInfoMapper;
 import io.flaredb.client.internal.spi.KvSender;
 import io.flaredb.client.internal.spi.SchedulingMapper;
 import io.flaredb.client.internal.spi.WatchTransport;
-import io.flaredb.client.internal.transport.Addresses;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ClientIdentity;
 import io.flaredb.client.internal.transport.RouteSelector;
 import io.flaredb.client.metrics.ClientMetrics;
 import io.flaredb.client.tso.TimestampRange;
+import io.flaredb.net.HostAndPort;
+import io.flaredb.net.connect.PdLocator;
 import io.flaredb.proto.kv.RequestId;
 import io.flaredb.proto.pd.GetConfigRequest;
 import io.flaredb.proto.pd.ListMembersRequest;
@@ -86,7 +86,7 @@ public final class RemoteBackend implements Backend {
             ClientMetrics metrics,
             Timer timer) {
         // Parse before creating anything that must be closed.
-        List<HostAndPort> addresses = Addresses.parseList(endpoints);
+        List<HostAndPort> addresses = parseEndpoints(endpoints);
         this.channels = new ChannelPool(identity);
         this.pdChannels = new ChannelPool(channels);
         this.coordinationChannels = ChannelPool.singleThreaded(identity);
@@ -138,6 +138,14 @@ public final class RemoteBackend implements Backend {
                 metrics,
                 timer);
         identity.poll(timer);
+    }
+
+    private static List<HostAndPort> parseEndpoints(String endpoints) {
+        try {
+            return PdLocator.split(endpoints).stream().map(HostAndPort::parseReachable).toList();
+        } catch (IllegalArgumentException e) {
+            throw new InvalidRequestException(String.valueOf(e.getMessage()), e);
+        }
     }
 
     @Override

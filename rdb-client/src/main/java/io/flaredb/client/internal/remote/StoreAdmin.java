@@ -8,11 +8,11 @@ import io.flaredb.client.internal.pd.PlacementClient;
 import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.spi.ClusterInfoMapper;
-import io.flaredb.client.internal.transport.Addresses;
 import io.flaredb.client.internal.transport.CallFailedException;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.internal.transport.ErrorClassifier;
 import io.flaredb.client.internal.transport.UnaryCall;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.region.CompactRequest;
 import io.flaredb.proto.region.FlareStoreGrpc;
 import io.grpc.Status;
@@ -42,7 +42,7 @@ final class StoreAdmin {
                 .thenApply(stores -> ClusterInfoMapper.requireStore(stores, storeId))
                 // The rejection of another server at the store's address would not be retried.
                 .thenCompose(store ->
-                        channels.searchRoute(Addresses.parse(store.address()))
+                        channels.searchRoute(HostAndPort.parseReachable(store.address()))
                                 .thenApply(relayed -> store))
                 .thenCompose(store ->
                         placement
@@ -58,7 +58,7 @@ final class StoreAdmin {
         CompactRequest request =
                 CompactRequest.newBuilder().setClusterId(clusterId).setStoreId(store.id()).build();
         return UnaryCall.start(
-                        channels.channel(Addresses.parse(store.address())),
+                        channels.channel(HostAndPort.parseReachable(store.address())),
                         FlareStoreGrpc.getCompactMethod(),
                         request,
                         deadline.remainingNanos())

@@ -1,17 +1,15 @@
 package io.flaredb.client.internal.routing;
 
-import com.google.common.net.HostAndPort;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.AccessDeniedException;
-import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.client.internal.pd.PlacementClient;
 import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.retry.SingleFlight;
 import io.flaredb.client.internal.spi.KvMessageMapper;
-import io.flaredb.client.internal.transport.Addresses;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.meta.Peer;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.Store;
@@ -327,11 +325,11 @@ public final class RegionLocator {
 
     private void cacheAddress(long storeId, String address) {
         try {
-            stores.put(storeId, Addresses.parse(address));
+            stores.put(storeId, HostAndPort.parseReachable(address));
             addressErrors.remove(storeId);
-        } catch (InvalidRequestException malformed) { // the other stores remain usable
+        } catch (IllegalArgumentException malformed) { // the other stores remain usable
             stores.remove(storeId);
-            addressErrors.put(storeId, malformed.getMessage());
+            addressErrors.put(storeId, String.valueOf(malformed.getMessage()));
         }
     }
 

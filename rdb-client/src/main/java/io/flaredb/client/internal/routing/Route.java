@@ -1,9 +1,9 @@
 package io.flaredb.client.internal.routing;
 
-import com.google.common.net.HostAndPort;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.internal.spi.KvMessageMapper;
 import io.flaredb.client.internal.spi.RegionRef;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.kv.RegionContext;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;

@@ -1,7 +1,7 @@
 package io.flaredb.client.internal.transport;
 
-import com.google.common.net.HostAndPort;
 import io.flaredb.client.internal.retry.Deadline;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.HostResolver;
 import io.flaredb.proto.tunnel.CheckRouteResponse;
 import io.grpc.ChannelCredentials;
@@ -258,16 +258,16 @@ public final class ChannelPool implements AutoCloseable {
             io.grpc.@Nullable Channel relayChannel) {
         ChannelActivityInterceptor activity = new ChannelActivityInterceptor();
         HostResolver resolver =
-                new HostResolver(address.getHost(), address.getPort(), new CacheBypassingLookup());
+                new HostResolver(address.host(), address.port(), new CacheBypassingLookup());
         ConnectProgress progress = new ConnectProgress(resolver);
         IdentityInterceptor authentication = new IdentityInterceptor(identity);
         NettyChannelBuilder builder =
                 relay == null
                         ? resolver.install(
                                 NettyChannelBuilder.forTarget(
-                                        Addresses.target(address), identity.credentials()))
+                                        address.dnsTarget(), identity.credentials()))
                         : NettyChannelBuilder.forAddress(
-                                Addresses.unresolved(address), identity.credentials());
+                                address.unresolved(), identity.credentials());
         builder.eventLoopGroup(loop)
                 .channelFactory(() -> {
                     Channel socket =

@@ -1,6 +1,6 @@
 package io.flaredb.client.internal.transport;
 
-import com.google.common.net.HostAndPort;
+import io.flaredb.net.HostAndPort;
 import io.grpc.ConnectivityState;
 import io.grpc.ManagedChannel;
 import java.util.concurrent.TimeUnit;

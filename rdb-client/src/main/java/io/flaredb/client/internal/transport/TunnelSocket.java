@@ -1,7 +1,7 @@
 package io.flaredb.client.internal.transport;
 
-import com.google.common.net.HostAndPort;
 import com.google.protobuf.ByteString;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.net.connect.ConnectFailures;
 import io.flaredb.proto.tunnel.OpenTunnelRequest;
 import io.flaredb.proto.tunnel.OpenTunnelResponse;
@@ -179,12 +179,12 @@ final class TunnelSocket extends AbstractChannel {
 
     @Override
     protected SocketAddress localAddress0() {
-        return Addresses.unresolved(relay);
+        return relay.unresolved();
     }
 
     @Override
     protected SocketAddress remoteAddress0() {
-        return Addresses.unresolved(target);
+        return target.unresolved();
     }
 
     @Override

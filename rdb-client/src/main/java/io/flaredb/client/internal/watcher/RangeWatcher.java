@@ -8,6 +8,7 @@ import io.flaredb.client.InvalidRequestException;
 import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.client.internal.cursor.CursorState;
+import io.flaredb.client.internal.cursor.LazyCursor;
 import io.flaredb.client.internal.cursor.SubrangeState;
 import io.flaredb.client.internal.retry.Backoff;
 import io.flaredb.client.internal.retry.Deadline;
@@ -124,10 +125,10 @@ public final class RangeWatcher implements Watch {
                     "cannot watch " + describe(range) + ": the start must be less than the end");
         }
         WatchCursor from = options.cursor();
-        if (from != null && !from.state().range().equals(range)) {
+        if (from != null && !from.range().equals(range)) {
             throw new InvalidRequestException(
                     "the cursor belongs to a watch of %s, not of %s; watch the same range, or start without a cursor"
-                            .formatted(describe(from.state().range()), describe(range)));
+                            .formatted(describe(from.range()), describe(range)));
         }
     }
 
@@ -147,7 +148,7 @@ public final class RangeWatcher implements Watch {
         boolean scan = options.initialState();
         CursorState start =
                 from != null
-                        ? from.state()
+                        ? LazyCursor.stateOf(from)
                         : new CursorState(
                                 clusterId, scan, List.of(SubrangeState.unpositioned(range, scan)));
         if (start.clusterId() != clusterId) {

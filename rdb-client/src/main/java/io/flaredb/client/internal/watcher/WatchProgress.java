@@ -7,6 +7,7 @@ import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.internal.cursor.CursorState;
+import io.flaredb.client.internal.cursor.LazyCursor;
 import io.flaredb.client.internal.cursor.SubrangeState;
 import io.flaredb.client.internal.spi.RegionRef;
 import io.flaredb.client.watch.WatchCursor;
@@ -40,7 +41,7 @@ final class WatchProgress {
 
     WatchCursor cursor() {
         CursorState state = new CursorState(clusterId, syncPending, subranges);
-        return new WatchCursor(() -> state);
+        return new LazyCursor(() -> state);
     }
 
     SubrangeState subrange(Bytes start) {
@@ -155,7 +156,7 @@ final class WatchProgress {
         long cluster = clusterId;
         boolean pending = syncPending;
         List<SubrangeState> others = subranges;
-        return new WatchCursor(() ->
+        return new LazyCursor(() ->
                 new CursorState(
                         cluster,
                         pending,

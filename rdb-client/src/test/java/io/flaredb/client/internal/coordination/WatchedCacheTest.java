@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.bytes.KeyRange;
 import io.flaredb.client.RequestRejectedException;
+import io.flaredb.client.internal.cursor.LazyCursor;
 import io.flaredb.client.watch.WatchCursor;
 import io.flaredb.client.watch.WatchEvent;
 import java.util.ArrayList;
@@ -17,7 +18,7 @@ import org.junit.jupiter.api.Test;
 /** Feeds watch events to a cache that holds the keys a, b, c and x at version 1. */
 class WatchedCacheTest {
     private static final WatchCursor CURSOR =
-            new WatchCursor(() -> {
+            new LazyCursor(() -> {
                 throw new AssertionError("the cache does not use cursors");
             });
     private static final KeyRange BEFORE_M = new KeyRange(Bytes.EMPTY, utf8("m"));

@@ -16,11 +16,11 @@ import io.flaredb.client.internal.retry.RetryLoop;
 import io.flaredb.client.internal.retry.RetryableException;
 import io.flaredb.client.internal.routing.RegionLocator;
 import io.flaredb.client.internal.routing.StoreHealth;
-import io.flaredb.client.internal.transport.Addresses;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.client.scripted.SingleStoreFixture;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.pd.RegionRoute;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.Status;
@@ -234,7 +234,10 @@ class PlacementDriverUnavailableTest extends SingleStoreFixture {
 
     private PlacementClient driver(ChannelPool channels, RetryLoop retry, Timer timer) {
         return new PlacementClient(
-                Addresses.parseList(placementServer.address()), channels, retry, timer);
+                List.of(HostAndPort.parseReachable(placementServer.address())),
+                channels,
+                retry,
+                timer);
     }
 
     @Test

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import com.google.common.net.HostAndPort;
 import io.flaredb.client.CorruptionException;
 import io.flaredb.client.FlareDb;
 import io.flaredb.client.FlareDbOptions;
@@ -13,12 +12,12 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.internal.retry.RetryLoop;
-import io.flaredb.client.internal.transport.Addresses;
 import io.flaredb.client.internal.transport.ChannelPool;
 import io.flaredb.client.scripted.SingleStoreFixture;
 import io.flaredb.client.tso.AsyncTso;
 import io.flaredb.client.tso.TimestampRange;
 import io.flaredb.client.tso.Tso;
+import io.flaredb.net.HostAndPort;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.Status;
 import java.time.Duration;
@@ -233,7 +232,7 @@ class TimestampStreamTest extends SingleStoreFixture {
     }
 
     private TimestampStream stream(ChannelPool channels, Timer timer) {
-        HostAndPort address = Addresses.parse(placementServer.address());
+        HostAndPort address = HostAndPort.parseReachable(placementServer.address());
         return new TimestampStream(
                 new PlacementClient(List.of(address), channels, new RetryLoop(timer), timer),
                 timer);

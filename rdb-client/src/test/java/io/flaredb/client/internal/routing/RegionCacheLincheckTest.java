@@ -1,8 +1,8 @@
 package io.flaredb.client.internal.routing;
 
-import com.google.common.net.HostAndPort;
 import com.google.protobuf.ByteString;
 import io.flaredb.bytes.Bytes;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.meta.Region;
 import io.flaredb.proto.meta.RegionEpoch;
 import java.util.List;
@@ -42,7 +42,7 @@ class RegionCacheLincheckTest {
                                         .setConfVersion(confVersion))
                         .build(),
                 store,
-                HostAndPort.fromParts("127.0.0.1", (int) store));
+                new HostAndPort("127.0.0.1", (int) store));
     }
 
     /** The class and its methods are public because Lincheck calls them by reflection. */

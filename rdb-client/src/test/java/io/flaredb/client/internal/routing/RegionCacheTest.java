@@ -2,9 +2,9 @@ package io.flaredb.client.internal.routing;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.google.common.net.HostAndPort;
 import io.flaredb.bytes.Bytes;
 import io.flaredb.client.scripted.ScriptedPlacementDriver;
+import io.flaredb.net.HostAndPort;
 import org.junit.jupiter.api.Test;
 
 class RegionCacheTest {
@@ -12,7 +12,7 @@ class RegionCacheTest {
 
     private static Route route(long id, String start, String end, long epochVersion) {
         var wire = ScriptedPlacementDriver.route(id, start, end, epochVersion, 1, "127.0.0.1:1");
-        return Route.of(77, wire.getRegion(), 1, HostAndPort.fromParts("127.0.0.1", 1));
+        return Route.of(77, wire.getRegion(), 1, new HostAndPort("127.0.0.1", 1));
     }
 
     private static Bytes key(String text) {
@@ -82,8 +82,8 @@ class RegionCacheTest {
     @Test
     void replacesRouteOnlyIfStoreMatches() {
         Route first = route(1, "", "", 1);
-        Route second = first.at(2, HostAndPort.fromParts("127.0.0.1", 2));
-        Route third = first.at(3, HostAndPort.fromParts("127.0.0.1", 3));
+        Route second = first.at(2, new HostAndPort("127.0.0.1", 2));
+        Route third = first.at(3, new HostAndPort("127.0.0.1", 3));
         cache.put(first);
         cache.replace(first, second);
         cache.replace(first, third); // the cached store has already changed

@@ -3,9 +3,9 @@ package io.flaredb.client.internal.transport;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import com.google.common.net.HostAndPort;
 import io.flaredb.client.internal.concurrent.Timer;
 import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.net.HostAndPort;
 import io.grpc.Attributes;
 import io.grpc.InsecureChannelCredentials;
 import io.grpc.ManagedChannel;
@@ -21,8 +21,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 class ChannelPoolTest {
-    private static final HostAndPort FORMER = Addresses.parse("127.0.0.1:1");
-    private static final HostAndPort PRESENT = Addresses.parse("127.0.0.1:2");
+    private static final HostAndPort FORMER = HostAndPort.parseReachable("127.0.0.1:1");
+    private static final HostAndPort PRESENT = HostAndPort.parseReachable("127.0.0.1:2");
 
     @Test
     void closesIdleConnectionWhenAnotherIsOpened() {
@@ -43,7 +43,7 @@ class ChannelPoolTest {
     void supportsIpv6AddressesAndHostNames() {
         try (ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
             for (String address : List.of("[::1]:2379", "[fe80::1%lo]:2379", "pd.example:2379")) {
-                assertThat(channels.channel(Addresses.parse(address)).authority())
+                assertThat(channels.channel(HostAndPort.parseReachable(address)).authority())
                         .isEqualTo(address);
             }
         }
@@ -80,7 +80,7 @@ class ChannelPoolTest {
                 ChannelPool channels = new ChannelPool(InsecureChannelCredentials.create())) {
             RouteSelector.install(
                     new RouteSelector.Pools(channels, channels, List.of(channels)),
-                    List.of(HostAndPort.fromParts("127.0.0.1", relay.getPort())),
+                    List.of(new HostAndPort("127.0.0.1", relay.getPort())),
                     /* endpointsOnly= */ true,
                     () -> 0,
                     new ClientMetrics() {},

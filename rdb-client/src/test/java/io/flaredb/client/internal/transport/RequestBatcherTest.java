@@ -11,6 +11,7 @@ import io.flaredb.client.scripted.ScriptedServer;
 import io.flaredb.client.scripted.ScriptedStore;
 import io.flaredb.client.scripted.ScriptedStore.Step;
 import io.flaredb.client.scripted.SingleStoreFixture;
+import io.flaredb.net.HostAndPort;
 import io.flaredb.proto.kv.KvMethod;
 import io.flaredb.proto.kv.RawGetRequest;
 import io.flaredb.proto.kv.RawGetResponse;
@@ -49,7 +50,7 @@ class RequestBatcherTest {
     @BeforeEach
     void start() {
         server = ScriptedServer.start(store);
-        batcher = channels.batcher(Addresses.parse(server.address()));
+        batcher = channels.batcher(HostAndPort.parseReachable(server.address()));
     }
 
     @AfterEach
@@ -220,7 +221,7 @@ class RequestBatcherTest {
         failure(put("b", LONG_NANOS));
 
         server.restart();
-        channels.retryConnecting(Addresses.parse(server.address()));
+        channels.retryConnecting(HostAndPort.parseReachable(server.address()));
         await().ignoreExceptions().until(() -> put("c", LONG_NANOS).join() != null);
     }
 
@@ -234,7 +235,7 @@ class RequestBatcherTest {
     @Test
     void failsRequestDuringEventLoopShutdown() {
         DefaultEventLoop loop = new DefaultEventLoop();
-        ManagedChannel channel = channels.channel(Addresses.parse(server.address()));
+        ManagedChannel channel = channels.channel(HostAndPort.parseReachable(server.address()));
         channel.shutdownNow();
         batcher = new RequestBatcher(loop, channel, () -> Long.MAX_VALUE, status -> status);
         CountDownLatch go = new CountDownLatch(1);
@@ -269,7 +270,7 @@ class RequestBatcherTest {
         batcher =
                 new RequestBatcher(
                         loop,
-                        channels.channel(Addresses.parse(server.address())),
+                        channels.channel(HostAndPort.parseReachable(server.address())),
                         () -> Long.MAX_VALUE,
                         status -> status);
         assertThatThrownBy(() -> put("a", LONG_NANOS)).isInstanceOf(StackOverflowError.class);

@@ -107,7 +107,9 @@ final class AuditedWatcher {
             db = context.clients.get(random.nextInt(context.clients.size()));
             options =
                     cursor == null
-                            ? new WatchOptions(withState, null)
+                            ? (withState
+                                    ? WatchOptions.DEFAULT.withInitialState()
+                                    : WatchOptions.DEFAULT)
                             : WatchOptions.DEFAULT.from(WatchCursor.parse(cursor.toString()));
         }
         if (style == Style.SLOW) {

@@ -1,6 +1,6 @@
 package io.flaredb.client.internal.transport;
 
-import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.flaredb.client.FlareDb;
@@ -8,11 +8,11 @@ import io.flaredb.client.InvalidRequestException;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-class AddressesTest {
+class EndpointsTest {
     @ParameterizedTest
     @ValueSource(strings = {"127.0.0.1:2379", "localhost:1", "[::1]:65535", "my-pd.example.:1"})
-    void parsesValidAddress(String text) {
-        assertThat(Addresses.parse(text)).hasToString(text);
+    void acceptsValidAddress(String text) {
+        assertThatCode(() -> FlareDb.connect(text).close()).doesNotThrowAnyException();
     }
 
     @ParameterizedTest
@@ -22,8 +22,6 @@ class AddressesTest {
                 "localhost",
                 ":2379",
                 "localhost:",
-                "localhost:0",
-                "localhost:65536",
                 "localhost:-1",
                 "localhost:http",
                 "http://localhost:2379",
@@ -49,5 +47,13 @@ class AddressesTest {
                         "address \"%s:2379\": \"%s\" is neither an IP address nor a name of letters,"
                                 + " digits, hyphens and dots",
                         host, host);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"localhost:0", "localhost:65536"})
+    void rejectsPortOutOfRange(String text) {
+        assertThatThrownBy(() -> FlareDb.connect(text))
+                .isInstanceOf(InvalidRequestException.class)
+                .hasMessage("address \"%s\": port must be between 1 and 65535", text);
     }
 }
