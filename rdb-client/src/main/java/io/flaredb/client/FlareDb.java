@@ -7,6 +7,8 @@ import io.flaredb.client.internal.factory.EmbeddedLoader;
 import io.flaredb.client.lease.Leases;
 import io.flaredb.client.recipe.Recipes;
 import io.flaredb.client.tso.Tso;
+import io.flaredb.client.typed.Codec;
+import io.flaredb.client.typed.TypedKv;
 import io.flaredb.client.watch.Watches;
 import java.nio.file.Path;
 import java.util.Objects;
@@ -17,8 +19,8 @@ import java.util.Objects;
  *
  * <pre>{@code
  * try (FlareDb db = FlareDb.connect("127.0.0.1:2379")) {
- *     db.raw().put(Bytes.utf8("greeting"), Bytes.utf8("hello"));
- *     CasResult result = db.cas().put(Bytes.utf8("counter"), 0, Bytes.utf8("1"));
+ *     TypedKv<Long> visits = db.typed("visits/", Codec.LONG);
+ *     visits.update("home", old -> old.orElse(0L) + 1);
  * }
  * }</pre>
  *
@@ -82,6 +84,18 @@ public interface FlareDb extends AutoCloseable {
 
     /** Returns the compare-and-swap key space, in which every key has a version. */
     CasKv cas();
+
+    /**
+     * Returns a view of the CAS keys that start with a prefix, with string keys and typed values.
+     * Sends no request.
+     *
+     * @param prefix is prepended to every key unchanged, so end it with a separator such as "/". An
+     *     empty prefix selects all CAS keys.
+     * @throws InvalidRequestException if the prefix contains an unpaired surrogate
+     */
+    default <V> TypedKv<V> typed(String prefix, Codec<V> codec) {
+        return TypedKv.of(this, prefix, codec);
+    }
 
     /** Returns the interface for watching the changes of CAS keys. */
     Watches watches();

@@ -14,8 +14,18 @@ public interface AsyncElection {
     /** See {@link Election#campaign}. */
     CompletableFuture<Leadership> campaign(Bytes value);
 
+    /** Like {@link #campaign(Bytes)}, with a value in UTF-8. */
+    default CompletableFuture<Leadership> campaign(String value) {
+        return campaign(Bytes.utf8(value));
+    }
+
     /** See {@link Election#tryCampaign}. */
     CompletableFuture<Optional<Leadership>> tryCampaign(Bytes value, Duration timeout);
+
+    /** Like {@link #tryCampaign(Bytes, Duration)}, with a value in UTF-8. */
+    default CompletableFuture<Optional<Leadership>> tryCampaign(String value, Duration timeout) {
+        return tryCampaign(Bytes.utf8(value), timeout);
+    }
 
     /** See {@link Election#leader}. */
     CompletableFuture<Optional<ElectedLeader>> leader();

@@ -17,6 +17,16 @@ public interface AsyncRecipes {
     /** See {@link Recipes#lock(Bytes, Duration)}. */
     AsyncDistributedLock lock(Bytes name, Duration ttl);
 
+    /** Like {@link #lock(Bytes)}, with a name in UTF-8. */
+    default AsyncDistributedLock lock(String name) {
+        return lock(Bytes.utf8(name));
+    }
+
+    /** Like {@link #lock(Bytes, Duration)}, with a name in UTF-8. */
+    default AsyncDistributedLock lock(String name, Duration ttl) {
+        return lock(Bytes.utf8(name), ttl);
+    }
+
     /** See {@link Recipes#election(Bytes)}. */
     default AsyncElection election(Bytes name) {
         return election(name, Recipes.DEFAULT_TTL);
@@ -24,6 +34,16 @@ public interface AsyncRecipes {
 
     /** See {@link Recipes#election(Bytes, Duration)}. */
     AsyncElection election(Bytes name, Duration ttl);
+
+    /** Like {@link #election(Bytes)}, with a name in UTF-8. */
+    default AsyncElection election(String name) {
+        return election(Bytes.utf8(name));
+    }
+
+    /** Like {@link #election(Bytes, Duration)}, with a name in UTF-8. */
+    default AsyncElection election(String name, Duration ttl) {
+        return election(Bytes.utf8(name), ttl);
+    }
 
     /** See {@link Recipes#register(Bytes, Bytes)}. */
     default CompletableFuture<Registration> register(Bytes key, Bytes value) {

@@ -17,8 +17,19 @@ public interface Election {
      */
     Leadership campaign(Bytes value) throws InterruptedException;
 
+    /** Like {@link #campaign(Bytes)}, with a value in UTF-8. */
+    default Leadership campaign(String value) throws InterruptedException {
+        return campaign(Bytes.utf8(value));
+    }
+
     /** Like {@link #campaign}, with the timeout of {@link DistributedLock#tryAcquire}. */
     Optional<Leadership> tryCampaign(Bytes value, Duration timeout) throws InterruptedException;
+
+    /** Like {@link #tryCampaign(Bytes, Duration)}, with a value in UTF-8. */
+    default Optional<Leadership> tryCampaign(String value, Duration timeout)
+            throws InterruptedException {
+        return tryCampaign(Bytes.utf8(value), timeout);
+    }
 
     /** Returns the current leader, with a linearizable read. */
     Optional<ElectedLeader> leader();

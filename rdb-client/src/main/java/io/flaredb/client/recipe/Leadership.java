@@ -18,6 +18,11 @@ public interface Leadership extends HeldLock {
      */
     boolean proclaim(Bytes value);
 
+    /** Like {@link #proclaim(Bytes)}, with a value in UTF-8. */
+    default boolean proclaim(String value) {
+        return proclaim(Bytes.utf8(value));
+    }
+
     /** The non-blocking form of {@link #proclaim}. */
     CompletableFuture<Boolean> proclaimAsync(Bytes value);
 

@@ -36,6 +36,16 @@ public interface Recipes {
      */
     DistributedLock lock(Bytes name, Duration ttl);
 
+    /** Like {@link #lock(Bytes)}, with a name in UTF-8. */
+    default DistributedLock lock(String name) {
+        return lock(Bytes.utf8(name));
+    }
+
+    /** Like {@link #lock(Bytes, Duration)}, with a name in UTF-8. */
+    default DistributedLock lock(String name, Duration ttl) {
+        return lock(Bytes.utf8(name), ttl);
+    }
+
     /** Returns the election with this name and the {@linkplain #DEFAULT_TTL default TTL}. */
     default Election election(Bytes name) {
         return election(name, DEFAULT_TTL);
@@ -46,6 +56,16 @@ public interface Recipes {
      * in {@link #lock(Bytes, Duration)}.
      */
     Election election(Bytes name, Duration ttl);
+
+    /** Like {@link #election(Bytes)}, with a name in UTF-8. */
+    default Election election(String name) {
+        return election(Bytes.utf8(name));
+    }
+
+    /** Like {@link #election(Bytes, Duration)}, with a name in UTF-8. */
+    default Election election(String name, Duration ttl) {
+        return election(Bytes.utf8(name), ttl);
+    }
 
     /** Registers a key with the {@linkplain #DEFAULT_TTL default TTL}. */
     default Registration register(Bytes key, Bytes value) {

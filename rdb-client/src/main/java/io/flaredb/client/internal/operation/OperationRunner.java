@@ -14,6 +14,7 @@ import io.flaredb.client.UnavailableException;
 import io.flaredb.client.internal.concurrent.Futures;
 import io.flaredb.client.internal.retry.Deadline;
 import io.flaredb.client.metrics.ClientMetrics;
+import io.flaredb.client.typed.DecodingException;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -31,6 +32,8 @@ public final class OperationRunner {
     private static final Map<Class<?>, String> FAILURE_NAMES =
             Map.of(
                     InvalidRequestException.class,
+                    "invalid_request",
+                    DecodingException.class,
                     "invalid_request",
                     LeaseEndedException.class,
                     "invalid_request",

@@ -1,0 +1,91 @@
+package io.flaredb.client.typed;
+
+import com.google.common.base.Utf8;
+import com.google.common.primitives.Longs;
+import io.flaredb.bytes.Bytes;
+import io.flaredb.client.CasKv;
+import io.flaredb.client.InvalidRequestException;
+import java.nio.charset.StandardCharsets;
+import java.util.Objects;
+
+/**
+ * Converts the values of a {@link TypedKv} to and from bytes. Implementations must be thread-safe.
+ *
+ * <pre>{@code
+ * Codec<User> json = Codec.of(mapper::writeValueAsBytes, bytes -> mapper.readValue(bytes, User.class));
+ * }</pre>
+ *
+ * @param <V> the type of the values, which are never null
+ */
+public interface Codec<V> {
+    /** UTF-8. Rejects malformed bytes and unpaired surrogates instead of replacing them. */
+    Codec<String> STRING = of(Codec::encodeString, bytes -> Bytes.wrap(bytes).utf8());
+
+    /** Decimal ASCII, in exactly the format that {@link CasKv#increment} reads and writes. */
+    Codec<Long> LONG = of(value -> encodeString(value.toString()), Codec::decodeLong);
+
+    /** The bytes themselves. */
+    Codec<Bytes> BYTES = of(Bytes::toByteArray, Bytes::wrap);
+
+    /**
+     * Encodes a value.
+     *
+     * @throws Exception if that is impossible; the view then throws {@link InvalidRequestException}
+     */
+    Bytes encode(V value) throws Exception;
+
+    /**
+     * Decodes a stored value.
+     *
+     * @throws Exception if the bytes are invalid; the view then throws {@link DecodingException}
+     */
+    V decode(Bytes bytes) throws Exception;
+
+    /**
+     * Creates a codec from two functions. The arrays are copied, so both may reuse or modify them.
+     */
+    static <V> Codec<V> of(Conversion<V, byte[]> encoder, Conversion<byte[], V> decoder) {
+        Objects.requireNonNull(encoder, "encoder");
+        Objects.requireNonNull(decoder, "decoder");
+        return new Codec<>() {
+            @Override
+            public Bytes encode(V value) throws Exception {
+                return Bytes.of(encoder.apply(value));
+            }
+
+            @Override
+            public V decode(Bytes bytes) throws Exception {
+                return decoder.apply(bytes.toByteArray());
+            }
+        };
+    }
+
+    /**
+     * A function that may throw a checked exception.
+     *
+     * @param <F> the type of the input
+     * @param <T> the type of the result
+     */
+    @FunctionalInterface
+    interface Conversion<F, T> {
+        /** Converts the input, or throws if it is invalid. */
+        T apply(F input) throws Exception;
+    }
+
+    private static byte[] encodeString(String text) {
+        int unused =
+                Utf8.encodedLength(
+                        text); // throws for an unpaired surrogate, which would become '?'
+        return text.getBytes(StandardCharsets.UTF_8);
+    }
+
+    private static long decodeLong(byte[] bytes) {
+        String text = new String(bytes, StandardCharsets.US_ASCII);
+        Long value = Longs.tryParse(text);
+        if (value == null || !value.toString().equals(text)) {
+            throw new IllegalArgumentException(
+                    Bytes.wrap(bytes) + " is not a decimal 64-bit integer such as 7 or -12");
+        }
+        return value;
+    }
+}

@@ -1,0 +1,121 @@
+package io.flaredb.client.typed;
+
+import io.flaredb.bytes.Bytes;
+import io.flaredb.bytes.KeyRange;
+import io.flaredb.client.InvalidRequestException;
+import io.flaredb.client.ScanOptions;
+import io.flaredb.client.VersionedEntry;
+import io.flaredb.client.VersionedValue;
+import java.nio.charset.StandardCharsets;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.function.Function;
+
+/** Converts between the keys and values of a view and the stored ones. */
+record EntryMapper<V>(Bytes prefix, Codec<V> codec) {
+    static Bytes utf8(String role, String text) {
+        Objects.requireNonNull(text, role);
+        try {
+            return Codec.STRING.encode(text);
+        } catch (Exception e) {
+            throw new InvalidRequestException(
+                    role + " \"" + text + "\" is not valid Unicode: " + reason(e), e);
+        }
+    }
+
+    Bytes encodeKey(String key) {
+        return prefix.concat(utf8("key", key));
+    }
+
+    List<Bytes> encodeKeys(Collection<String> keys) {
+        return keys.stream().map(this::encodeKey).toList();
+    }
+
+    String decodeKey(Bytes key) {
+        try {
+            return key.slice(prefix.size()).utf8();
+        } catch (IllegalStateException e) {
+            throw new DecodingException(key, "key " + key + " is not valid UTF-8", e);
+        }
+    }
+
+    /** An empty bound selects the start or the end of the view. */
+    KeyRange range(String startInclusive, String endExclusive) {
+        return new KeyRange(
+                encodeKey(startInclusive),
+                endExclusive.isEmpty() ? range().endExclusive() : encodeKey(endExclusive));
+    }
+
+    KeyRange range() {
+        return KeyRange.startingWith(prefix);
+    }
+
+    Bytes encode(String key, V value) {
+        Objects.requireNonNull(value, "value");
+        try {
+            return Objects.requireNonNull(codec.encode(value), "the codec returned null");
+        } catch (Exception e) {
+            throw new InvalidRequestException(failure("encode", encodeKey(key), e), e);
+        }
+    }
+
+    V decode(Bytes key, Bytes value) {
+        try {
+            return Objects.requireNonNull(codec.decode(value), "the codec returned null");
+        } catch (Exception e) {
+            throw new DecodingException(key, failure("decode", key, e), e);
+        }
+    }
+
+    Function<Optional<Bytes>, Bytes> change(String key, Function<Optional<V>, V> change) {
+        Objects.requireNonNull(change, "change");
+        return old -> encode(key, change.apply(old.map(value -> decode(encodeKey(key), value))));
+    }
+
+    TypedEntry<V> entry(String key, VersionedValue stored) {
+        return entry(encodeKey(key), stored);
+    }
+
+    TypedEntry<V> entry(Bytes key, VersionedValue stored) {
+        return new TypedEntry<>(
+                this,
+                new VersionedEntry(
+                        key, stored.version(), stored.value(), stored.ttl(), stored.lease()),
+                false);
+    }
+
+    TypedEntry<V> entry(VersionedEntry scanned, ScanOptions options) {
+        return new TypedEntry<>(this, scanned, options.keysOnly());
+    }
+
+    Map<String, TypedEntry<V>> entries(Map<Bytes, VersionedValue> stored) {
+        Map<String, TypedEntry<V>> entries = new LinkedHashMap<>();
+        stored.forEach((key, value) -> entries.put(decodeKey(key), entry(key, value)));
+        return Collections.unmodifiableMap(entries);
+    }
+
+    /** Unlike {@link Bytes#toString}, shows the whole key and keeps non-ASCII text readable. */
+    static String describe(Bytes key) {
+        return '"'
+                + new String(key.unsafeArray(), StandardCharsets.UTF_8)
+                        .replaceAll("\\p{Cntrl}", "?")
+                + '"';
+    }
+
+    private static String failure(String action, Bytes key, Exception cause) {
+        return "cannot " + action + " the value of key " + describe(key) + ": " + reason(cause);
+    }
+
+    /** Returns one line. The messages of JSON parsers have several. */
+    private static String reason(Exception failure) {
+        return Objects.requireNonNullElse(failure.getMessage(), "")
+                .lines()
+                .findFirst()
+                .orElseGet(failure::toString);
+    }
+}
